@@ -1342,6 +1342,11 @@ paths:
                   maxLength: 256
                 trash:
                   type: boolean
+                volumes:
+                  type: string
+                  enum:
+                    - all
+                    - created
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -1557,6 +1562,83 @@ paths:
                   - $ref: "#/components/schemas/Error"
         4XX:
           $ref: "#/components/responses/Failed"
+  /volumes:
+    post:
+      operationId: volumes
+      summary: Lists the volumes of a VIOLIN's name, or all
+      description: Lists the volumes of a VIOLIN's name, or all.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    $ref: "#/components/schemas/VolumeList"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /removeVolumes:
+    post:
+      operationId: removeVolumes
+      summary: Moves a volume that no machine mounts to the trash
+      description: Moves a volume that no machine mounts to the trash. Without `name`, moves all such volumes of the
+        VIOLIN.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - violin
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /trash:
     post:
       operationId: trash
@@ -1678,10 +1760,10 @@ paths:
   /restoreTrash:
     post:
       operationId: restoreTrash
-      summary: Gives kept files to a machine, which restarts, a checkpoint to a VIOLIN, or results to the class
-        `violin`
-      description: Gives kept files to a machine, which restarts, a checkpoint to a VIOLIN, or results to the class
-        `violin`. The default is the former name.
+      summary: Gives kept files or a volume to their machines, which restart, a checkpoint to a VIOLIN, or results
+        to the class `violin`
+      description: Gives kept files or a volume to their machines, which restart, a checkpoint to a VIOLIN, or
+        results to the class `violin`. The default is the former name.
       requestBody:
         required: true
         content:
@@ -5236,9 +5318,6 @@ components:
                   - failover
                   - on-failure
                   - never
-              keep:
-                type: boolean
-                const: true
               snapshotSeconds:
                 type: integer
                 minimum: 10
@@ -5839,6 +5918,25 @@ components:
                     - source
                     - files
                   additionalProperties: false
+              keep:
+                enum:
+                  - true
+                  - until-change
+              volumes:
+                minItems: 1
+                maxItems: 64
+                type: array
+                items:
+                  type: object
+                  properties:
+                    path:
+                      type: string
+                      maxLength: 4096
+                    name:
+                      type: string
+                  required:
+                    - path
+                  additionalProperties: false
               run:
                 type: string
                 maxLength: 4194304
@@ -5920,6 +6018,36 @@ components:
                       type: string
                       minLength: 1
                       maxLength: 256
+                  tmpfs:
+                    maxItems: 64
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  readOnly:
+                    maxItems: 256
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  permissions:
+                    type: object
+                    propertyNames:
+                      type: string
+                    additionalProperties:
+                      type: object
+                      properties:
+                        owner:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                        mode:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                      additionalProperties: false
                   ready:
                     type: string
                     minLength: 1
@@ -5986,6 +6114,9 @@ components:
               - env
               - files
             additionalProperties: false
+        hasOwnVolumes:
+          type: boolean
+          const: true
         hidesValues:
           type: boolean
           const: true
@@ -8301,6 +8432,7 @@ components:
           enum:
             - deleted
             - kept
+            - renewed
     ProbeSummary:
       description: The latest probes of a path.
       type: object
@@ -9754,8 +9886,9 @@ components:
             - edits
             - kept
             - shared
+            - volume
         name:
-          description: The machine, the path of the shared folder, the checkpoint, or the class.
+          description: The machine, the volume, the path of the shared folder, the checkpoint, or the class.
           type: string
         bytes:
           type: number
@@ -9771,6 +9904,44 @@ components:
         - running
         - starting
         - stopping
+    VolumeList:
+      type: object
+      required:
+        - volumes
+        - unreachable
+      properties:
+        volumes:
+          type: array
+          items:
+            $ref: "#/components/schemas/VolumeRow"
+        unreachable:
+          description: The hosts that did not answer.
+          type: array
+          items:
+            type: string
+    VolumeRow:
+      type: object
+      required:
+        - violin
+        - name
+        - host
+        - bytes
+        - machines
+      properties:
+        violin:
+          description: The name of its VIOLIN, which may be deleted.
+          type: string
+        name:
+          type: string
+        host:
+          type: string
+        bytes:
+          type: number
+        machines:
+          description: The machines that mount it.
+          type: array
+          items:
+            type: string
     WatchRow:
       description: A row of `watch` (src/api/changes.ts applies it).
       anyOf:

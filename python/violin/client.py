@@ -331,9 +331,9 @@ class Violin:
         bridge = self.client._bridge
         return Subscription(bridge, bridge.start("watch", violin=self.name)[0])._owned_by(self._handles)
 
-    def delete(self) -> None:
-        """Ends its programs and captures, and deletes the VIOLIN from all hosts."""
-        self._call("delete")
+    def delete(self, *, volumes: bool = False) -> None:
+        """Ends its programs and captures, and deletes the VIOLIN from all hosts. Named volumes stay without ``volumes``."""
+        self._call("delete", {"volumes": volumes})
         self._handles.clear()
 
     def __enter__(self) -> Violin:

@@ -53,6 +53,7 @@ import type {
 } from './results.ts'
 import type { ClassService } from './classes/service.ts'
 import type { TrashService } from './trash.ts'
+import type { VolumeService } from './volumes.ts'
 
 export interface InviteRequest {
   readonly expiresMs: number
@@ -131,7 +132,7 @@ export interface CheckRequest {
 }
 
 /** The methods of the local API. Methods throw ViolinError; streams may also throw later. */
-export interface Service extends ClassService, DeviceService, TrashService {
+export interface Service extends ClassService, DeviceService, TrashService, VolumeService {
   /** Returns who this daemon is, and where it listens. */
   about(request: Record<string, never>): Promise<About>
   /** Checks the folder of this host. `dir` is its path, as the texts of the checks have it. */
@@ -262,6 +263,8 @@ export interface Service extends ClassService, DeviceService, TrashService {
     readonly name: string
     /** False: deletes the files at once, instead of moving them to the trash. */
     readonly trash?: boolean
+    /** Its named volumes go, too: all, or those that no earlier VIOLIN has left. Absent: they stay. */
+    readonly volumes?: 'all' | 'created'
     readonly timeoutMs: number
   }): AsyncIterable<Progress>
   /** Saves the kept files of all machines, and the disks and memory of those under QEMU, as one consistent cut. */

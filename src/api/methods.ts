@@ -60,6 +60,8 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   checkpoints: 'value',
   deleteCheckpoint: 'stream',
   rollback: 'stream',
+  volumes: 'value',
+  removeVolumes: 'stream',
   trash: 'value',
   forecastTrash: 'value',
   emptyTrash: 'value',

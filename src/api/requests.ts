@@ -29,7 +29,16 @@ import {
 } from '#core/spec/stored-files.ts'
 import { maxConnectionHosts } from './connections.ts'
 import { linkChange, linkSettings } from './link-schemas.ts'
-import { containerWords, entityWords, lanWords, placementWords, violinWords } from '#core/spec/words.ts'
+import {
+  containerWords,
+  entityWords,
+  keepValues,
+  lanWords,
+  maxVolumes,
+  placementWords,
+  violinWords
+} from '#core/spec/words.ts'
+import { isVolumeName } from '#core/spec/volumes.ts'
 import { minProbeBytes } from '#core/trace/packet.ts'
 import { maxProbeBytes, maxProbeTimeoutMs } from '#core/trace/probe.ts'
 import { checks } from './checks.ts'
@@ -159,6 +168,12 @@ const topologyParts = {
           .array(z.strictObject({ path, source: path, files, archive: archive.exactOptional() }))
           .max(maxSharedFolders)
           .exactOptional(),
+        keep: z.literal(keepValues).exactOptional(),
+        volumes: z
+          .array(z.strictObject({ path, name: z.string().refine(isVolumeName).exactOptional() }))
+          .min(1)
+          .max(maxVolumes)
+          .exactOptional(),
         run: script.exactOptional(),
         written: z
           .strictObject({
@@ -185,6 +200,7 @@ const topologyParts = {
 export const topology: z.ZodType<Topology> = z.strictObject({
   name,
   ...topologyParts,
+  hasOwnVolumes: z.literal(true).exactOptional(),
   hidesValues: z.literal(true).exactOptional(),
   labFolder: z.string().min(1).max(4_096).exactOptional(),
   ownLab: z.strictObject({ folder: z.string(), sources: z.array(z.string()) }).exactOptional(),
@@ -272,7 +288,12 @@ const requestFields = {
   stats: { name },
   config: { name },
   wait: { name, for: z.enum(['running', 'gone']), timeoutMs },
-  delete: { name, trash: z.boolean().exactOptional(), timeoutMs },
+  delete: {
+    name,
+    trash: z.boolean().exactOptional(),
+    volumes: z.enum(['all', 'created']).exactOptional(),
+    timeoutMs
+  },
   checkpoint: {
     violin: name,
     name: name.exactOptional(),
@@ -282,6 +303,8 @@ const requestFields = {
   checkpoints: { violin: name },
   deleteCheckpoint: { violin: name, name },
   rollback: { violin: name, name: name.exactOptional(), timeoutMs },
+  volumes: { violin: name.exactOptional() },
+  removeVolumes: { violin: name, name: name.exactOptional() },
   trash: { which: name.exactOptional() },
   forecastTrash: {
     violin: name,

@@ -188,7 +188,7 @@ export interface PlanStep {
     readonly to: string | null
   }[]
   /** What a restart or removal does to the files of a machine that has had `keep:`. `kept` also with `snapshot:`. */
-  readonly keptFiles?: 'kept' | 'deleted'
+  readonly keptFiles?: 'kept' | 'renewed' | 'deleted'
 }
 
 export interface Plan {

@@ -5,8 +5,8 @@ export interface TrashRow {
   readonly id: string
   readonly host: string
   readonly violin: string
-  readonly kind: 'kept' | 'shared' | 'checkpoint' | 'edits' | 'class'
-  /** The machine, the path of the shared folder, the checkpoint, or the class. */
+  readonly kind: 'kept' | 'volume' | 'shared' | 'checkpoint' | 'edits' | 'class'
+  /** The machine, the volume, the path of the shared folder, the checkpoint, or the class. */
   readonly name: string
   readonly bytes: number
   /** ISO 8601. */
@@ -31,7 +31,7 @@ export interface TrashService {
   }): Promise<{ readonly warnings: readonly string[] }>
   /** Deletes the items that `trash` lists, and returns them. */
   emptyTrash(request: { readonly which?: string }): Promise<TrashList>
-  /** Gives kept files to a machine, which restarts, a checkpoint to a VIOLIN, or results to the class `violin`. The default is the former name. */
+  /** Gives kept files or a volume to their machines, which restart, a checkpoint to a VIOLIN, or results to the class `violin`. The default is the former name. */
   restoreTrash(request: {
     readonly id: string
     readonly violin?: string

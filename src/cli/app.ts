@@ -76,6 +76,7 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   save: async () => (await import('./verbs/save.ts')).save,
   nic: async () => (await import('./verbs/nic.ts')).nic,
   delete: async () => (await import('./verbs/delete.ts')).deleteVerb,
+  volumes: async () => (await import('./verbs/volumes.ts')).volumes,
   trash: async () => (await import('./verbs/trash.ts')).trash,
   bridge: async () => (await import('./verbs/bridge.ts')).bridge,
   demo: async () => (await import('./verbs/demo.ts')).demo,

@@ -5,7 +5,10 @@ const mainVerbs = 'up down status show exec console logs cp link capture ui doct
 
 /** No topic has the name of a command, because `violin help` takes both. */
 const topics: ReadonlyMap<string, readonly [title: string, verbs: string]> = new Map([
-  ['violins', ['Create and remove VIOLINs', 'up down plan import list wait save share trash apply delete']],
+  [
+    'violins',
+    ['Create and remove VIOLINs', 'up down plan import list wait save share volumes trash apply delete']
+  ],
   [
     'machines',
     ['Use machines', 'exec console cp link nic stop start restart reset migrate checkpoint rollback']

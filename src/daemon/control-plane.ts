@@ -64,6 +64,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
       reconciler,
       isLost,
       keptFiles,
+      storedVolumes: runtime.storedVolumes,
       logs: runtime.logs,
       renewals: runtime.renewals,
       trashForecast: runtime.trashForecast,

@@ -271,12 +271,15 @@ export class Violin implements AsyncDisposable {
     return this.#resources.subscribe(rows, ({ at, events }) => events.map((event) => ({ at, ...event })))
   }
 
-  /** Ends its processes, captures and subscriptions, and deletes it from all hosts. */
-  async delete({ timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
+  /** Ends its processes, captures and subscriptions, and deletes it from all hosts. Its named volumes stay without `volumes`. */
+  async delete({
+    timeoutMs = defaultTimeoutMs,
+    volumes = false
+  }: TimeoutOptions & { readonly volumes?: boolean } = {}): Promise<void> {
     try {
       await this.#resources.close()
     } finally {
-      await this.#delete(this.#id, timeoutMs)
+      await this.#delete({ name: this.#id, timeoutMs, ...(volumes && { volumes: 'all' }) })
     }
   }
 
@@ -295,11 +298,12 @@ export class Violin implements AsyncDisposable {
   async #deleteIfCreated(): Promise<void> {
     if (this.#created.size === 0) return
     const { id } = await this.#service.show({ name: this.#id, here: true })
-    if (this.#created.has(id)) await this.#delete(id, defaultTimeoutMs)
+    if (this.#created.has(id))
+      await this.#delete({ name: id, timeoutMs: defaultTimeoutMs, volumes: 'created' })
   }
 
-  async #delete(name: string, timeoutMs: number): Promise<void> {
-    await Array.fromAsync(await this.#lifecycle.delete({ name, timeoutMs }))
+  async #delete(request: Parameters<Lifecycle['delete']>[0]): Promise<void> {
+    await Array.fromAsync(await this.#lifecycle.delete(request))
     this.#isDeleted = true
   }
 
@@ -356,5 +360,5 @@ checkMethods(Violin.prototype, {
   events: [],
   logs: ['machine', { tail: 'number' }],
   watch: [],
-  delete: [timeout]
+  delete: [{ volumes: 'boolean', ...timeout }]
 })

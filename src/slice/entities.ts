@@ -11,7 +11,7 @@ import { printable } from '#core/base/printable.ts'
 import { isCorrection } from '#core/files/corrections.ts'
 import { defaultDiskRule } from '#core/files/kept-files.ts'
 import { defaultKeptMiB } from '#core/layout/limits.ts'
-import { isLiveChange, nicChanges, needsSameMachine } from '#core/run/machine-change.ts'
+import { isLiveChange, nicChanges, needsSameMachine, restartCauses } from '#core/run/machine-change.ts'
 import type { FaultRequest } from '#core/status/machine-faults.ts'
 import { hasEnded } from '#core/status/program.ts'
 import { afterFailure, restartDelayMs } from '#core/run/restarts.ts'
@@ -55,6 +55,8 @@ import type { OpenFolder, SharedFolders } from './machines/shared-folders.ts'
 import { RunHealth } from './run-health.ts'
 import { sharedName } from './shared-name.ts'
 import type { Machine, MachineEvents, MachineSetup, StartMachine } from './machines/contract.ts'
+import { volumesOf } from '#core/spec/volumes.ts'
+import { takeSharedFolder, volumeEntry } from './machines/volumes.ts'
 import { openBindStore } from './machines/binds/store.ts'
 
 /** Maximum number of machines that boot at the same time, because booting needs much processor time. */
@@ -360,7 +362,7 @@ export class Entities {
     }
     if (run !== null || desired === null || entry.retryTimer !== null || entry.failedVersion !== null)
       return false
-    if (this.#waits(entry, desired) || this.#waitsForSharers(entry, desired)) return false
+    if (this.#waits(entry, desired) || this.#waitsForOthers(entry, desired)) return false
     const isHeld = this.hold.delaysStart(entry, desired)
     if (isHeld || this.#countBooting() >= maxBoots) {
       this.#setState(entry, 'pending', isHeld ? heldNotice : bootQueueReason)
@@ -390,12 +392,20 @@ export class Entities {
     return true
   }
 
-  /** A machine of a class must not correct a shared folder while the programs of another one are still ending. */
-  #waitsForSharers(entry: EntityEntry, { files, shared }: SliceEntity): boolean {
-    if (shared === undefined || !files.some(isCorrection)) return false
-    const stopping = [...this.#entries.values()].find(
-      ({ state, run }) => state === 'stopped' && run?.spec.shared !== undefined
-    )
+  /**
+   * A machine must not open a volume before its former user has ended, as after a rename. A machine of a class must not correct a
+   * shared folder while the programs of another one are still ending.
+   */
+  #waitsForOthers(entry: EntityEntry, desired: SliceEntity): boolean {
+    const volumes = volumesOf(desired).map(volumeEntry)
+    const corrects = desired.shared !== undefined && desired.files.some(isCorrection)
+    if (volumes.length === 0 && !corrects) return false
+    const stopping = [...this.#entries.values()].find(({ state, run, desired: next }) => {
+      if (run === null) return false
+      const isEnding = state === 'stopped' || next === null || restartCauses(run.spec, next).length > 0
+      if (isEnding && run.identity.volumes?.some((name) => volumes.includes(name)) === true) return true
+      return corrects && state === 'stopped' && run.spec.shared !== undefined
+    })
     if (stopping !== undefined) this.#setState(entry, 'pending', `waits until ${stopping.name} has stopped`)
     return stopping !== undefined
   }
@@ -419,7 +429,9 @@ export class Entities {
     const folders = await Promise.all(
       (lacksIds ? [] : (spec.shared ?? [])).map((one) => this.#openShared(one, contents))
     )
-    const places = { folder, kept: kept?.path, contents, shared: folders.map(({ path }) => path) }
+    const volumes = lacksIds ? [] : await this.#openVolumes(spec)
+    const shared = folders.map(({ path }) => path)
+    const places = { folder, kept: kept?.path, contents, shared, volumes: volumes.map(({ path }) => path) }
     const hasRootOnDisk = await this.#hasRootOnDisk(spec)
     const saved = await this.hold.takeSaved(spec)
     const binds = lacksIds ? null : await openBindStore(options.kept, spec, this.#keptMiB, saved)
@@ -447,6 +459,23 @@ export class Entities {
         () => entry.run === run,
         (work) => this.hold.whilePaused((one) => one === run, work)
       ).then(stop)
+    for (const volume of volumes)
+      void watchUsage(
+        { ...volume, diskRule: () => this.#diskRule },
+        () => entry.run === run,
+        (work) => this.hold.whilePaused((one) => one.identity.volumes?.includes(volume.name) === true, work)
+      ).then(stop)
+  }
+
+  /** Throws if the machine must not start with its volumes. */
+  async #openVolumes(spec: SliceEntity): Promise<KeptUsage[]> {
+    const volumes: KeptUsage[] = []
+    const kept = this.#options.kept ?? ''
+    for (const volume of volumesOf(spec)) {
+      await takeSharedFolder(kept, volume)
+      volumes.push(await measureAtStart(kept, volumeEntry(volume), this.#keptMiB))
+    }
+    return volumes
   }
 
   /** Returns whether the changes of a machine can be in its own folder: in the overlay of a disk image, or in a root that cannot be in memory. */

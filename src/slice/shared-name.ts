@@ -1,6 +1,6 @@
 /** The names of shared folders and bind stores among the kept files of a VIOLIN. The slice creates them, and the daemon deletes them. */
 import { createHash, randomBytes } from 'node:crypto'
-import { sharedIdentity } from '#core/run/shared-folders.ts'
+import { sharedIdentity } from '#core/spec/shared-identity.ts'
 import type { SharedFolder, SpecEntity } from '#core/spec/spec.ts'
 import { keptBindsOf } from '#core/files/kept-binds.ts'
 import { driverTraits } from '#core/spec/drivers.ts'
@@ -15,8 +15,15 @@ const names = new WeakMap<SharedFolder, string>()
 
 /** Returns the name of a host's copy. No name of an entity begins with an underscore. */
 export function sharedName(folder: SharedFolder): string {
-  return names.getOrInsertComputed(folder, () => `_shared-${digestOf(sharedIdentity(folder))}`)
+  return names.getOrInsertComputed(folder, () => sharedNameOf(sharedIdentity(folder)))
 }
+
+export function sharedNameOf(identity: string): string {
+  return `_shared-${digestOf(identity)}`
+}
+
+/** The folder in a volume that machines mount. Their copies for a new volume are beside it (machines/mounts.sh). */
+export const volumeData = 'data'
 
 const bindStorePrefix = '_binds-'
 

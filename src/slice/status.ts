@@ -14,6 +14,7 @@ import { maxHostNics, maxWarnings } from '#core/spec/limits.ts'
 import { maxClockOffsetS } from '#core/status/machine-faults.ts'
 import { programFaults, programStates } from '#core/status/program.ts'
 import { kemText } from './trunks/kem.ts'
+import { maxVolumes } from '#core/spec/words.ts'
 
 /** Maximum number of rows in a list. No VIOLIN has as many entities or vLANs, and no slice as many ports. */
 const maxRows = 2 * maxHostNics
@@ -44,6 +45,8 @@ const entityRun = z.object({
   origin: fileHistory.nullable(),
   /** The kept files that it uses; absent: none. */
   keptSince: count.exactOptional(),
+  /** The names of its volumes among the kept files; absent: none. */
+  volumes: z.array(z.string().max(256)).max(maxVolumes).exactOptional(),
   /** It is frozen, because a host has got its copy for a move. */
   freeze: z.object({ id: runId, movesTo: hostId }).exactOptional()
 })

@@ -8,6 +8,8 @@ const sections = {
   portals: { isInBackups: true },
   'defined-machines': { isInBackups: true },
   'machine-inputs': { isInBackups: true },
+  /** By the owner's host, the name of the VIOLIN and that of the volume. */
+  'volume-places': { isInBackups: true },
   /** No record contains the checks of a topology, so no other host learns them. */
   checks: { isInBackups: true },
   /** The addresses of formerly connected members, by host id. The last good one is first. */

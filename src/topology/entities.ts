@@ -32,6 +32,7 @@ import { checkLan, checkName, reserveName } from './names.ts'
 import { imageOf, readEntityWords } from './networking.ts'
 import type { FileEntity, FileNic, FileSettings, TopologyFile } from './schema.ts'
 import type { Path, Source } from './yaml/source.ts'
+import { hasVolumeMap, keepOf, readVolumes } from './volumes.ts'
 import { readWords } from './words.ts'
 
 /** Largest memory that a record can store, MiB. */
@@ -105,8 +106,10 @@ function readEntity(
   const container = readContainer(source, path, entity, settings, image)
   const names = expandNames(source, path, entity.count, nics)
   const ownFiles = files.readFor(entity, path, file.defaults, names)
+  const keep = keepOf(settings)
+  const volumes = readVolumes(source, path, settings, { ...ownFiles, ...(container && { container }) })
   if (words.seed === 'none') checkNeedsNoSeed(source, path, ownFiles, entity)
-  const filesMiB = filesMemory({ ...ownFiles, ...words })
+  const filesMiB = filesMemory({ ...ownFiles, ...(keep && { keep }) })
   const addedMiB = filesMiB + nicsMemory({ driver, nics })
   const memoryMiB = readMemory(source, path, settings.memory, { image, driver, filesMiB, addedMiB })
   const isStated = settings.memory !== undefined
@@ -129,6 +132,8 @@ function readEntity(
           env: readEnv(source, [...path, 'env'], settings.env ?? {}),
           files: ownFiles.files,
           shared: ownFiles.shared,
+          keep,
+          volumes,
           run: ownFiles.run,
           written: ownFiles.written,
           container,
@@ -208,7 +213,8 @@ function readContainer(
   settings: FileSettings,
   image: string
 ): ContainerSettings | undefined {
-  const container = readWords(source, path, containerWords, settings)
+  const written = hasVolumeMap(settings) ? { ...settings, volumes: undefined } : settings
+  const container = readWords(source, path, containerWords, written)
   // `defaults:` also apply to machines without a program.
   const word = (['user', 'respawn'] as const).find((key) => key in entity)
   if (word !== undefined && ownImages.has(image) && !namesProgram(container))
@@ -341,20 +347,23 @@ function checkFailover(source: Source, path: Path, entity: FileEntity, settings:
       `a machine pinned to ${settings.on as string} cannot fail over`,
       'omit `on:`, or use `restart: on-failure`'
     )
-  if (settings.keep === true)
+  const hasVolumes = hasVolumeMap(settings)
+  if (keepOf(settings) !== undefined)
     throw source.errorAt(
       entity.restart === undefined ? path : [...path, 'restart'],
-      'a machine with `keep:` cannot fail over, because only its host has its files',
-      'use `restart: on-failure`, or `keep: false`'
+      `a machine with ${hasVolumes ? 'volumes' : '`keep:`'} cannot fail over, because only its host has its files`,
+      `use \`restart: on-failure\`${hasVolumes ? '' : ', or `keep: false`'}`
     )
 }
 
 /** Returns `snapshot:`; undefined for a machine that stays on its host, to which no default applies. */
 function snapshotOf(source: Source, path: Path, { snapshot }: FileEntity, settings: FileSettings): unknown {
-  if (settings.on === undefined && settings.keep !== true && (settings.restart ?? 'failover') === 'failover')
+  const keeps = keepOf(settings) !== undefined
+  if (settings.on === undefined && !keeps && (settings.restart ?? 'failover') === 'failover')
     return settings.snapshot
   if (snapshot === undefined) return undefined
-  const remedy = `omit \`snapshot:\`, or ${settings.keep === true ? 'set `keep: false`' : '`on:` and `restart:`'}`
+  const other = hasVolumeMap(settings) ? 'the volumes' : keeps ? 'set `keep: false`' : '`on:` and `restart:`'
+  const remedy = `omit \`snapshot:\`, or ${other}`
   throw source.errorAt(
     [...path, 'snapshot'],
     'copies are only for machines that fail over to other hosts',

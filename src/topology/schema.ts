@@ -23,6 +23,7 @@ import {
   containerWords,
   type EntityWords,
   entityWords,
+  type Keep,
   type LanWords,
   lanWords,
   type NatKind,
@@ -38,6 +39,7 @@ import { asBoolean, asNumber, booleanScalar, integerBetween } from './scalars.ts
 import { checkKeys, type FileCheck, fileChecks } from './checks/schema.ts'
 import { include } from './include.ts'
 import { variables } from './variables.ts'
+import { storageSchemas } from './volumes.ts'
 import { text, wordSchemas } from './words.ts'
 
 /** Maximum number of entities in a file, and of `count`. */
@@ -115,7 +117,7 @@ const nic = z.strictObject({
 /** The fields of a part of a file that are not declared as words. */
 type OwnFields<T> = Omit<
   T,
-  keyof (ViolinWords & EntityWords & PlacementWords & ContainerSettings) | 'snapshot' | 'nic'
+  keyof (ViolinWords & EntityWords & PlacementWords & ContainerSettings) | 'snapshot' | 'nic' | 'readonly'
 >
 
 const hasDefault = (word: Word): boolean => word.hasDefault === true
@@ -175,6 +177,7 @@ const settings = {
         'A command, a script beside the topology file, or its text, run once inside. Output lines that begin with `violin: ` are warnings of `up`'
     }),
   ...wordSchemas(placementWords, hasDefault),
+  ...storageSchemas,
   env: z.record(z.string(), scalar).exactOptional().meta({
     description:
       'Environment of the program, the script and exec. Only the program gets names with `.` or `-`'
@@ -351,6 +354,8 @@ export interface FileSettings extends Written<ContainerSettings & EntityWords & 
   readonly memory?: string
   readonly files?: Readonly<Record<string, string>>
   readonly shared?: Readonly<Record<string, FileFolder>>
+  readonly keep?: false | Keep
+  readonly readonly?: unknown
   readonly run?: string
   readonly env?: Readonly<Record<string, string | number | boolean>>
   readonly snapshot?: unknown

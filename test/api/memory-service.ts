@@ -174,6 +174,10 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
     async *checkpoint({ violin }) {
       yield { kind: 'done', text: `saved a checkpoint of ${violin}` }
     },
+    volumes: () => Promise.resolve({ volumes: [], unreachable: [] }),
+    async *removeVolumes({ violin }) {
+      yield { kind: 'done', text: `removed the volumes of ${violin}` }
+    },
     trash: () => Promise.resolve({ items: [], unreachable: [] }),
     forecastTrash: () => Promise.resolve({ warnings: [] }),
     emptyTrash: () => Promise.resolve({ items: [], unreachable: [] }),

@@ -15,7 +15,7 @@ import {
   type NextFolder,
   renewedSource
 } from '#core/class/folder-origins.ts'
-import { sharedIdentity } from '#core/run/shared-folders.ts'
+import { sharedIdentity } from '#core/spec/shared-identity.ts'
 import { isNamespace } from '#core/spec/drivers.ts'
 import type { EntityFile, SharedFolder } from '#core/spec/spec.ts'
 import { type Carriage, findFifos, hasWrittenFiles } from './carry-folders.ts'

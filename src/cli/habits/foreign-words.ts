@@ -79,9 +79,7 @@ export const switchFlags: ReadonlyMap<string, string> = new Map([
 
 /** Flags that ask for what our commands do anyway. */
 export const needlessFlags: ReadonlySet<string> = new Set(
-  '-d --detach -i -t -it -ti -c --cleanup -v --volumes --remove-orphans --reconfigure --noterminals --no-stream'.split(
-    ' '
-  )
+  '-d --detach -i -t -it -ti -c --cleanup --remove-orphans --reconfigure --noterminals --no-stream'.split(' ')
 )
 
 /** Flags for all objects, which only a list covers. */

@@ -199,7 +199,7 @@ const hasProcesses: ReadonlySet<ShowEntity['state']> = new Set(['booting', 'runn
 async function confirmLosses({ service }: Context, plan: Plan): Promise<void> {
   const stopping = plan.steps.filter(
     ({ kind, what, keptFiles }) =>
-      what === 'entity' && keptFiles !== 'kept' && (kind === 'remove' || kind === 'restart')
+      what === 'entity' && (keptFiles ?? 'deleted') === 'deleted' && (kind === 'remove' || kind === 'restart')
   )
   if (stopping.length === 0) return
   const { entities } = await service.show({ name: plan.name, here: true })

@@ -1,5 +1,6 @@
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
+import type { TopologyEntity } from '#core/spec/spec.ts'
 import { warnOfFullTrash } from '#client/base/trash-notice.ts'
 import { type Command, defineCommand } from '../base/command.ts'
 import { confirm, type Context } from '../base/context.ts'
@@ -15,6 +16,7 @@ import {
   jsonFlag,
   noTrashFlag,
   setFlag,
+  switchFlag,
   violinArgument,
   violinNameFlag,
   yesFlag
@@ -27,16 +29,18 @@ export const down: Command = defineCommand({
   docs: {
     brief: 'Remove a VIOLIN; ask first if it keeps files',
     fullDescription:
-      'Deletes a VIOLIN from all hosts. If it has checkpoints, or machines with `keep:` or shared folders, it asks first, and without a terminal it needs --yes. The shared folders of a lab are saved in its folder instead. With a file, repeat the --set or --name of `violin up`. The daemon keeps running: `violin daemon --stop` ends it.'
+      'Deletes a VIOLIN from all hosts. Its named volumes stay for the next `violin up`. If it has checkpoints, or machines with `keep:`, anonymous volumes or shared folders, it asks first, and without a terminal it needs --yes. The shared folders of a lab are saved in its folder instead. With a file, repeat the --set or --name of `violin up`. The daemon keeps running: `violin daemon --stop` ends it.'
   },
   flags: {
     ...setFlag,
     ...violinNameFlag,
+    volumes: switchFlag('Also move its named volumes to the trash'),
     ...noTrashFlag,
     ...yesFlag,
     timeout: durationFlag('Longest time to wait', '60s'),
     ...jsonFlag
   },
+  aliases: { v: 'volumes' },
   positional: [
     {
       ...violinArgument,
@@ -47,13 +51,22 @@ export const down: Command = defineCommand({
       brief: 'A VIOLIN or its file (default: the one *.violin.yaml here, or your only VIOLIN)'
     }
   ],
-  async func({ yes = false, 'no-trash': noTrash, timeout, json = false, set, name: chosen }, given) {
+  async func(
+    { yes = false, 'no-trash': noTrash, volumes = false, timeout, json = false, set, name: chosen },
+    given
+  ) {
     // Machines run without a daemon, but only a daemon can delete them.
     if (isMember(this.dir)) await ensureDaemon(this)
     const target =
       chosen ?? given ?? (topologyFilesIn('.').length > 0 || findComposeFile('.') !== null ? '.' : null)
     const name =
       target === null ? await onlyViolin(this) : await resolveViolin(this.service, target, new Map(set))
+    if (volumes && (await hasOnlyVolumes(this, name)))
+      return showProgress(
+        this.service.removeVolumes({ violin: name }),
+        json,
+        `removing the volumes of ${name}`
+      )
     const keepers = await machinesWithKeptFiles(this, name)
     const hasCheckpoints = keepers.length === 0 && (await checkpointsOf(this, name)).length > 0
     const isTrashFull = noTrash !== true && (await warnOfFullTrash(this.service, { violin: name }))
@@ -62,7 +75,12 @@ export const down: Command = defineCommand({
     else if (target === null || isTrashFull) await confirm(`remove ${name}?`, yes)
     const remedy = 'correct the cause above, or delete them with --yes'
     const deleting = await lifecycleOf(this).delete(
-      { name, timeoutMs: timeout, ...(noTrash === true && { trash: false }) },
+      {
+        name,
+        timeoutMs: timeout,
+        ...(noTrash === true && { trash: false }),
+        ...(volumes && { volumes: 'all' })
+      },
       () => confirmLoss(`shared files of ${name} may not be saved`, remedy, yes)
     )
     await showProgress(deleting, json, `deleting ${name}`)
@@ -85,11 +103,21 @@ async function onlyViolin({ service }: Context): Promise<string> {
   )
 }
 
+/** Returns whether a VIOLIN is deleted, but has left volumes. */
+async function hasOnlyVolumes({ service }: Context, name: string): Promise<boolean> {
+  if ((await service.list({})).some((one) => one.mine && one.name === name)) return false
+  return (await service.volumes({ violin: name })).volumes.length > 0
+}
+
 async function machinesWithKeptFiles(context: Context, name: string): Promise<readonly string[]> {
   const lab = await lifecycleOf(context).labOf(name)
   try {
     const { entities } = await context.service.topology({ name })
-    return entities.flatMap((one) => (one.keep === true || !lab.savesAllOf(one) ? one.name : []))
+    const hasAnonymous = ({ volumes = [] }: TopologyEntity): boolean =>
+      volumes.some((one) => one.name === undefined)
+    return entities.flatMap((one) =>
+      one.keep === true || hasAnonymous(one) || !lab.savesAllOf(one) ? one.name : []
+    )
   } catch (error: unknown) {
     // This host lacks large files of the topology, which list the shared folders.
     if (errorData(error).code === 'refused') return ['its machines']

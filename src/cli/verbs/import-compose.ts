@@ -8,7 +8,6 @@ import type { ConfirmOutside } from '#client/input/used-files.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { Note } from '#importer/foreign.ts'
-import { makeFolder } from '#process/durable.ts'
 import { formatYaml } from '#topology/output/format.ts'
 
 export interface ImportedCompose {
@@ -45,7 +44,6 @@ export async function importCompose(
   if (!force && existing !== undefined)
     throw new ViolinError('refused', `${existing} already exists`, 'choose another with -o, or use --force')
   await open.used.permit(name, confirmOutside)
-  for (const path of storage.folders) await makeFolder(join(base, path))
   for (const [path, { data }] of storage.files) await writePrivateFile(join(base, path), data)
   const { inherited, notes } = open.reader
   const write = open.used.hasPrivate || inherited.size > 0 ? writePrivateFile : writeUserFile

@@ -42,12 +42,12 @@ const restore = defineCommand({
   docs: {
     brief: 'Bring an item back',
     fullDescription:
-      'Kept files return to their machine, or to NAME/MACHINE. It restarts, and its present files go to the trash. A checkpoint returns to its VIOLIN, or to NAME/CHECKPOINT. Results return to their class, or to a new CLASS. A shared folder or replaced edits are copied to a new folder, by default ./ID.'
+      'Kept files return to their machine, or to NAME/MACHINE. It restarts, and its present files go to the trash. A volume replaces the mounted one of its name, or NAME/VOLUME. A checkpoint returns to its VIOLIN, or to NAME/CHECKPOINT. Results return to their class, or to a new CLASS. A shared folder or replaced edits are copied to a new folder, by default ./ID.'
   },
   flags: { timeout: durationFlag('Longest time to wait for the machine', '10m'), ...jsonFlag },
   positional: [
     textArgument('ID', 'An item of `violin trash`'),
-    optionalArgument('TARGET', 'NAME/MACHINE, NAME/CHECKPOINT, CLASS or a new folder')
+    optionalArgument('TARGET', 'NAME/MACHINE, NAME/VOLUME, NAME/CHECKPOINT, CLASS or a new folder')
   ],
   async func({ timeout, json = false }, id, target) {
     const kind = (await this.service.trash({ which: id })).items.find((item) => item.id === id)?.kind

@@ -25,7 +25,7 @@ export interface LifecycleOptions {
   readonly dir?: string | undefined
   /** Gets what was saved, lost or moved to the trash. */
   readonly notify?: (text: string) => void
-  /** The VIOLINs are copies for a class or an experiment: they run no shutdown scripts, and save to no lab's folder. */
+  /** The VIOLINs are copies for a class or an experiment: they run no shutdown scripts, save to no lab's folder, and get new volumes. */
   readonly isCopy?: true
 }
 
@@ -41,8 +41,11 @@ export class Lifecycle {
     this.#notify = options.notify ?? (() => undefined)
   }
 
-  async apply(request: Request<'apply'>): Change {
-    const { topology } = request
+  async apply(given: Request<'apply'>): Change {
+    const topology = this.#options.isCopy
+      ? { ...given.topology, hasOwnVolumes: true as const }
+      : given.topology
+    const request = { ...given, topology }
     const former = await this.labOf(topology.name)
     if (await former.needsSaveBefore(topology)) await this.#save(former, { exactFor: [] })
     const next =

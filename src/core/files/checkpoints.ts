@@ -18,6 +18,7 @@ import {
   nextVersion,
   type Spec,
   type SpecEntity,
+  withNewFiles,
   withoutLinkSettings
 } from '../spec/spec.ts'
 import { expectedRunner, generationOf } from '../run/claims.ts'
@@ -55,7 +56,12 @@ export function locationOf(entity: SpecEntity, runs: Runs): HostId {
 export function topologyDigest(spec: Spec, sha256: (bytes: Uint8Array) => Uint8Array): string {
   const machines = ownMachinesOf(spec).map((entity) => {
     const machine = machineSpecOf(spec, entity, () => '' as never)
-    const changing = { keptSince: entity.keptSince !== undefined, stopped: undefined, rollback: undefined }
+    const changing = {
+      keptSince: entity.keptSince !== undefined,
+      volumes: entity.volumes?.map(({ path, name }) => ({ path, name })),
+      stopped: undefined,
+      rollback: undefined
+    }
     const network = {
       nics: withoutLinkSettings(machine.nics),
       routes: machine.routes,
@@ -197,7 +203,8 @@ export function withRollback(spec: Spec, runs: Runs, checkpoint: Checkpoint, rol
       hosts: entity.hosts.toSorted((a, b) => Number(b === host) - Number(a === host)),
       generation: entity.generation + 1,
       ...(stopped.has(entity.name) ? { stopped: true } : {}),
-      ...(entity.keptSince === undefined ? {} : { keptSince: nextVersion, keptOn: host })
+      ...(entity.keptSince === undefined ? {} : { keptSince: nextVersion, keptOn: host }),
+      ...(entity.volumes && { volumes: entity.volumes.map((volume) => withNewFiles(volume, host)) })
     }
   })
   return { ...spec, entities }
@@ -253,6 +260,6 @@ export function hasStartedElsewhere({ name, generation }: SpecEntity, runs: Runs
 export type StagedKind = 'files' | 'memory' | 'loading'
 
 /** Returns the name of an entry among the kept files that a checkpoint or a rollback uses. No entity has such a name. */
-export function stagedName(entity: string, id: string, kind: StagedKind): string {
-  return `.${entity}.${id}.${kind}`
+export function stagedName(key: string, id: string, kind: StagedKind): string {
+  return `.${key}.${id}.${kind}`
 }

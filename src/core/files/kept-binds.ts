@@ -1,5 +1,6 @@
 /** Decides which folders of a lab live on the disk of their host, and which of them move with a machine. */
-import { isLabFolder, labMarkPrefix, sharedIdentity } from '../run/shared-folders.ts'
+import { isLabFolder, labMarkPrefix } from '../run/shared-folders.ts'
+import { sharedIdentity } from '../spec/shared-identity.ts'
 import type { SharedFolder, SpecEntity } from '../spec/spec.ts'
 import type { MachineBind } from './lab-binds.ts'
 import { labBindsOf, ownPrefix } from './lab-paths.ts'

@@ -1,16 +1,50 @@
 /**
- * Decides where the files of a machine with `keep:` are. They are on exactly one host, which hands them over to the next.
- * So the machine never starts from an outdated copy, and waits while that host does not answer.
+ * Decides where a volume, or the root of a machine with `keep:`, is. Its files are on exactly one host, which hands them over
+ * to the next. So a machine never starts from an outdated copy, and waits while that host does not answer.
  */
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
 import { inherits, nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
+import { type SpecVolume, volumeKey, volumeNameOf, volumesOf } from '../spec/volumes.ts'
 import { generationOf, hostWithFiles, publishedClaimHolder } from '../run/claims.ts'
 import { hasWritableBind } from './mirrored-folders.ts'
 
-/** What one host has of a machine's files. */
+/** A volume or the root of a machine. */
+export interface Kept {
+  /** The name of the machine for its root, or else the {@link volumeKey}. */
+  readonly key: string
+  readonly since: number
+  /** The machine, with the `keptOn` of these files. */
+  readonly machine: SpecEntity
+  readonly volume?: SpecVolume
+}
+
+/** Returns the files that a machine needs on its host. Volumes come first, because a move copies the first while it runs. */
+export function keptOf(machine: SpecEntity): Kept[] {
+  if (machine.keptSince === undefined) return []
+  const { keptOn: _, keptAs: __, ...user } = machine
+  const volumes = volumesOf(machine).map((volume) => {
+    const { name, since, keptOn } = volume
+    return { key: volumeKey(name), since, machine: { ...user, ...(keptOn && { keptOn }) }, volume }
+  })
+  return [...volumes, { key: machine.name, since: machine.keptSince, machine }]
+}
+
+/** Returns the files of these machines, each once. */
+export function keptOfAll(machines: readonly SpecEntity[]): Kept[] {
+  return [...new Map(machines.flatMap(keptOf).map((kept) => [kept.key, kept])).values()]
+}
+
+/** Returns the files with a key, once for each machine that uses them. */
+export function findKept(spec: Spec | null | undefined, key: string): Kept[] {
+  const { entities = [] } = spec ?? {}
+  const users = volumeNameOf(key) === null ? [findByName(entities, key) ?? []].flat() : entities
+  return users.flatMap(keptOf).filter((kept) => kept.key === key)
+}
+
+/** What one host has of such files. */
 export type KeptState =
   | { readonly kind: 'none' }
   /** `bytes`: their space on the disk. */
@@ -53,10 +87,17 @@ const statesWithFiles: ReadonlySet<RunState> = new Set(['booting', 'running', 'f
 
 /** Returns the host that has the files of an entity according to the records; undefined: none is known. */
 export function expectedKeeper(
-  { name, generation, keptOn }: SpecEntity,
+  entity: SpecEntity,
   runs: ReadonlyMap<HostId, RunsRecord>
 ): HostId | undefined {
-  return runsWithFiles(name, runs).find(({ claim }) => generationOf(claim) === generation)?.host ?? keptOn
+  return startedOn(entity, runs) ?? entity.keptOn
+}
+
+function startedOn(
+  { name, generation }: SpecEntity,
+  runs: ReadonlyMap<HostId, RunsRecord>
+): HostId | undefined {
+  return runsWithFiles(name, runs).find(({ claim }) => generationOf(claim) === generation)?.host
 }
 
 /**
@@ -134,12 +175,37 @@ export function filesOnlyOn(
   ]
 }
 
-/** Returns a spec as it is signed for a version: with `keptSince` of new files, and with the hosts of existing ones. */
-export function withKeptPlaces(
-  spec: Spec,
-  version: number,
-  before: { readonly spec: Spec | null; readonly runs: ReadonlyMap<HostId, RunsRecord> } | null
-): Spec {
+type Before = { readonly spec: Spec | null; readonly runs: ReadonlyMap<HostId, RunsRecord> } | null
+
+/** Returns a spec as it is signed for a version: with the `since` of new files, and with the hosts of existing ones. */
+export function withKeptPlaces(spec: Spec, version: number, before: Before): Spec {
+  return withVolumePlaces(withRootPlaces(spec, version, before), version, before)
+}
+
+function withVolumePlaces(spec: Spec, version: number, before: Before): Spec {
+  const formerUses = Map.groupBy(before?.spec?.entities.flatMap(keptOf) ?? [], ({ key }) => key)
+  const place = (volume: SpecVolume, nextHost: HostId | undefined): SpecVolume => {
+    if (volume.since === nextVersion) return { ...volume, since: version }
+    const users = (formerUses.get(volumeKey(volume.name)) ?? []).map(({ machine }) => machine)
+    const [runner] = users.flatMap((user) => (before && startedOn(user, before.runs)) ?? [])
+    const first = users[0]?.hosts[0]
+    const keptOn = runner ?? volume.keptOn ?? (first === nextHost ? undefined : first)
+    return keptOn === undefined ? volume : { ...volume, keptOn }
+  }
+  const entities = spec.entities.map((entity): SpecEntity => {
+    if (entity.volumes === undefined) return entity
+    const volumes = entity.volumes.map((volume) => place(volume, entity.hosts[0]))
+    const former = findByName(before?.spec?.entities ?? [], entity.name)
+    const isNew = ({ name, since }: SpecVolume): boolean =>
+      findByName(former?.volumes ?? [], name)?.since !== since
+    if (former === undefined || !volumes.some(isNew)) return { ...entity, volumes }
+    // In a new generation, no claim from the time without a volume suggests that its host has the volume.
+    return { ...entity, volumes, generation: Math.max(entity.generation, former.generation + 1) }
+  })
+  return { ...spec, entities }
+}
+
+function withRootPlaces(spec: Spec, version: number, before: Before): Spec {
   const entities = spec.entities.map((entity): SpecEntity => {
     if (entity.keptSince === undefined) return entity
     const { keptOn: _, ...rest } = entity

@@ -18,7 +18,10 @@ const headroom = { share: 0.05, maxMiB: 2_048 } as const
 /** The smallest items, up to this size together, do not yield to the headroom. */
 const smallItemsMiB = 64
 
-export type SizedItem = Pick<TrashItem, 'kind' | 'at' | 'bytes'> & { readonly owner: HostId }
+export type SizedItem = Pick<TrashItem, 'kind' | 'at' | 'bytes'> & {
+  readonly owner: HostId
+  readonly isScratch?: true
+}
 
 /** A write for which the trash makes room. */
 interface Write {
@@ -35,13 +38,13 @@ export function hasRoomForTrash({ freeBytes, totalBytes }: Disk): boolean {
   )
 }
 
-/** Yields the items to delete, in order. `disk` counts the items for their owners. */
+/** Yields the items to delete, in order. An owner's scratch roots go first. `disk` counts the items for their owners. */
 export function* itemsToEvict<T extends SizedItem>(
   items: readonly T[],
   disk: SharedDisk,
   write: Write = noWrite
 ): Generator<T, void, void> {
-  let left = items.toSorted((a, b) => a.at - b.at)
+  let left = items.toSorted((a, b) => byScratch(a, b) || a.at - b.at)
   let current = disk
   for (;;) {
     const item = nextOverBudget(left, current) ?? nextForSpace(left, current, write)
@@ -86,12 +89,18 @@ function nextForSpace<T extends SizedItem>(
   const small = smallestItems(yielding, Math.min(smallItemsMiB * 2 ** 20, freeWithout(yielding) / 2))
   const [first] = yielding.toSorted(
     (a, b) =>
-      countedBytes(disk, b.owner) - countedBytes(disk, a.owner) || Number(small.has(a)) - Number(small.has(b))
+      countedBytes(disk, b.owner) - countedBytes(disk, a.owner) ||
+      byScratch(a, b) ||
+      Number(small.has(a)) - Number(small.has(b))
   )
   if (needs(yielding, reservedDiskMiB) || (small.size < yielding.length && !hasRoomForTrash(disk)))
     return first
   const usesReserve = write.isOwn && largestOwner(disk) !== disk.self
   return usesReserve && needs(items, sparedFreeMiB.own) ? (first ?? items[0]) : undefined
+}
+
+function byScratch(a: SizedItem, b: SizedItem): number {
+  return Number(b.isScratch === true) - Number(a.isScratch === true)
 }
 
 function smallestItems<T extends SizedItem>(items: readonly T[], maxBytes: number): Set<T> {

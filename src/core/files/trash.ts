@@ -5,11 +5,14 @@ import { announcedOwners } from '../records/format/bodies.ts'
 import { isCreatorKey, may } from '../records/sharing/rights.ts'
 import type { MeshView } from '../records/view.ts'
 import { hasAccepted } from '../records/sharing/consent.ts'
-import type { Checkpoint, Spec, SpecEntity } from '../spec/spec.ts'
+import { type Checkpoint, keepOf, type Spec, type SpecEntity } from '../spec/spec.ts'
+import type { VolumeFormat } from '../spec/volumes.ts'
 import { keptBindsOf } from './kept-binds.ts'
 
 const trashMs = 7 * 86_400_000
 export const trashDays: number = trashMs / 86_400_000
+/** The trash keeps this many former roots of a machine with `keep: until-change`. */
+const scratchRoots = 3
 /** Part of each warning of files that the trash cannot keep. */
 export const evictionNotice = 'will be deleted for good'
 
@@ -26,13 +29,21 @@ export interface FilesFormat {
   readonly users: boolean
   /** The hash of the disk image below them; null: none. */
   readonly disk: string | null
+  /** The paths whose files were in volumes instead; absent: none. */
+  readonly volumes?: readonly string[]
 }
 
-/** `name` is that of the machine, the checkpoint or the class, or the path of the shared folder. */
+/** `name` is that of the machine, the volume, the checkpoint or the class, or the path of the shared folder. */
 export type TrashContent = { readonly name: string } & (
   | { readonly kind: 'shared' | 'edits' | 'class' }
-  /** Without `format`, the daemon restarted between the change of the record and the removal. */
-  | { readonly kind: 'kept'; readonly since: number; readonly format?: FilesFormat }
+  /** Without `format`, the daemon restarted between the change of the record and the removal. `isScratch`: of `keep: until-change`. */
+  | {
+      readonly kind: 'kept'
+      readonly since: number
+      readonly format?: FilesFormat
+      readonly isScratch?: true
+    }
+  | { readonly kind: 'volume'; readonly format?: VolumeFormat }
   /** `images`: those of its machines; absent: their list is damaged, or a host of release 0.6.0 has the item. */
   | { readonly kind: 'checkpoint'; readonly checkpoint: Checkpoint; readonly images?: readonly string[] }
 )
@@ -72,6 +83,7 @@ export function describeItem({
 }: Pick<TrashItem, 'kind' | 'name'> & { readonly violin: Pick<TrashOrigin, 'name'> }): string {
   return {
     kept: `the kept files of ${violin.name}/${name}`,
+    volume: `the volume ${violin.name}/${name}`,
     class: `the results of the class ${name}`,
     edits: `the replaced edits of ${violin.name}/${name}`,
     shared: `the shared folder ${name} of ${violin.name}`,
@@ -81,6 +93,13 @@ export function describeItem({
 
 export function expiryOf({ at }: TrashItem): number {
   return at + trashMs
+}
+
+/** Returns the scratch roots that a newer one displaces. `items`: oldest first. */
+export function surplusRoots(items: readonly TrashItem[]): TrashItem[] {
+  const roots = items.filter((item) => item.kind === 'kept' && item.isScratch)
+  const byMachine = Map.groupBy(roots, ({ violin, name }) => `${violin.owner} ${violin.name} ${name}`)
+  return [...byMachine.values()].flatMap((ofMachine) => ofMachine.slice(0, -scratchRoots))
 }
 
 /** Returns whether a member owns a VIOLIN. Without the record, its last known owners count. */
@@ -146,13 +165,11 @@ export function filesToReclaim(
     .toSorted((a, b) => b.at - a.at)[0]
 }
 
-/** Returns the machines that a change of an existing VIOLIN starts with their first kept files. */
+/** Returns the machines that a change of an existing VIOLIN starts with their first lasting root. */
 export function newlyKept(before: Spec, after: Spec): string[] {
   const kept = new Set(before.entities.filter((one) => one.keptSince !== undefined).map(({ name }) => name))
   return after.entities
-    .filter(
-      ({ name, keptSince, keptAs }) => keptSince !== undefined && keptAs === undefined && !kept.has(name)
-    )
+    .filter((one) => keepOf(one) === true && one.keptAs === undefined && !kept.has(one.name))
     .map(({ name }) => name)
 }
 

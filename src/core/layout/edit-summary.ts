@@ -6,6 +6,7 @@ import { listFirst } from '../base/list-first.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import { formatLinkSettings, joinLinkSettings, type LinkSettings } from '../spec/link.ts'
 import { type Spec, type SpecEntity, withoutLinkSettings } from '../spec/spec.ts'
+import { withoutKeepers } from '../spec/spec.ts'
 
 const maxListed = 3
 
@@ -56,8 +57,8 @@ function entityEdits(before: SpecEntity, after: SpecEntity, runner: HostId | nul
     if ((runner ?? before.hosts[0]) !== after.hosts[0]) return [`moves ${name}`]
     const hasFailed = runner === null && after.stopped !== true
     if (hasFailed && isDeepEqual(before.hosts, after.hosts)) return [`restarts ${name}`]
-    const unplaced = { hosts: null, generation: null, keptOn: null }
-    if (isDeepEqual({ ...before, ...unplaced }, { ...after, ...unplaced }))
+    const unplaced = { hosts: null, generation: null }
+    if (isDeepEqual({ ...withoutKeepers(before), ...unplaced }, { ...withoutKeepers(after), ...unplaced }))
       return [`keeps ${name} on its host`]
   }
   const links = after.nics.flatMap(({ name: nic, link = {} }) => {
@@ -65,8 +66,7 @@ function entityEdits(before: SpecEntity, after: SpecEntity, runner: HostId | nul
     return isDeepEqual(former, link) ? [] : linkEdit(`${name}:${nic}`, former, link)
   })
   const [former, current] = [before, after].map((one) => ({
-    ...one,
-    keptOn: null,
+    ...withoutKeepers(one),
     nics: withoutLinkSettings(one.nics)
   }))
   return isDeepEqual(former, current) ? links : [`changes ${name}`, ...links]

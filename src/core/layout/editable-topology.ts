@@ -5,6 +5,7 @@ import { isMachine } from '../spec/drivers.ts'
 import {
   byDhcp,
   defaultRestart,
+  keepOf,
   noAddress,
   noGateway,
   type Spec,
@@ -14,6 +15,7 @@ import {
   type TopologyEntity,
   type TopologyLan
 } from '../spec/spec.ts'
+import { mountOf } from '../spec/volumes.ts'
 import { pickWords } from '../spec/word-types.ts'
 import { isOutsideOf } from '../spec/realms.ts'
 import { type EntityWords, entityWords, type LanWords, lanWords, violinWords } from '../spec/words.ts'
@@ -125,7 +127,8 @@ function topologyEntity(
       isMemoryStated: (driver === 'uml' && entity.container?.boot === 'init') || undefined,
       on: pinned && host !== undefined ? wordOf(host) : undefined,
       restart: restart === defaultRestart(pinned, entity.keptSince !== undefined) ? undefined : restart,
-      keep: entity.keptSince === undefined ? undefined : true,
+      keep: keepOf(entity),
+      volumes: entity.volumes?.map(mountOf),
       // `after`, `near` and `apart` are not stored.
       after: undefined,
       near: undefined,

@@ -12,7 +12,17 @@ import {
 } from '../spec/link.ts'
 import { lansOf } from '../spec/lan-index.ts'
 import { hasUsualCandidates, usualCandidates } from './editable-topology.ts'
-import { hostsPerEntity, nextVersion, type Spec, type SpecEntity, type SpecNic } from '../spec/spec.ts'
+import { findByName } from '../base/find-by-name.ts'
+import { type SpecVolume, volumesOf } from '../spec/volumes.ts'
+import { volumeGroups } from './volumes.ts'
+import {
+  hostsPerEntity,
+  nextVersion,
+  type Spec,
+  type SpecEntity,
+  type SpecNic,
+  withNewFiles
+} from '../spec/spec.ts'
 
 /** Change of a link: resets it if requested, then sets values and plugs the cable in or out. */
 export interface LinkEdit {
@@ -66,19 +76,45 @@ export function withPower(spec: Spec, name: string, on: boolean, ranOn: HostId |
   return withEntity(spec, { ...rest, hosts, stopped: true })
 }
 
-/** Gives up the files that an entity keeps, if any. `keptOn`: the host with its next ones. Throws ViolinError `unknown-entity`. */
-export function withReset(spec: Spec, name: string, keptOn?: HostId): Spec {
+/** Gives up the files that an entity keeps, and its anonymous volumes. Throws ViolinError `unknown-entity`. */
+export function withReset(spec: Spec, name: string): Spec {
+  const anonymous = volumesOf(entityOf(spec, name)).filter(({ scope }) => scope === 'machine')
+  return withNewVolumes(withNewRoot(spec, name), anonymous)
+}
+
+/** Gives up the files of these volumes. `keptOn`: the host with their next ones. */
+export function withNewVolumes(
+  spec: Spec,
+  replaced: readonly Pick<SpecVolume, 'name'>[],
+  keptOn?: HostId
+): Spec {
+  const renew = (volume: SpecVolume): SpecVolume =>
+    findByName(replaced, volume.name) === undefined ? volume : withNewFiles(volume, keptOn)
+  const entities = spec.entities.map((entity) =>
+    entity.volumes === undefined ? entity : { ...entity, volumes: entity.volumes.map(renew) }
+  )
+  return { ...spec, entities }
+}
+
+/** Gives up the root that an entity keeps, if any. `keptOn`: the host with its next one. Throws ViolinError `unknown-entity`. */
+export function withNewRoot(spec: Spec, name: string, keptOn?: HostId): Spec {
   const { rollback: _, keptOn: __, ...entity } = entityOf(spec, name)
   if (entity.keptSince === undefined) return spec
   return withEntity(spec, { ...entity, keptSince: nextVersion, ...(keptOn && { keptOn }) })
 }
 
-/**
- * Moves an entity: the new host becomes the first in its list, and its generation increases. Throws ViolinError
- * `unknown-entity`.
- */
+/** Returns an entity, and then the machines that volumes connect to it. Throws ViolinError `unknown-entity`. */
+export function movingWith(spec: Spec, name: string): SpecEntity[] {
+  return [...new Set([entityOf(spec, name), ...(volumeGroups(spec.entities).get(name) ?? [])])]
+}
+
+/** Moves the entities of {@link movingWith}. Throws ViolinError `unknown-entity`. */
 export function withMove(spec: Spec, name: string, to: HostId, runsOn: HostId | null = null): Spec {
-  const entity = entityOf(spec, name)
+  return movingWith(spec, name).reduce((moved, entity) => withNewHost(moved, entity, to, runsOn), spec)
+}
+
+/** The new host becomes the first in the entity's list, and its generation increases. */
+function withNewHost(spec: Spec, entity: SpecEntity, to: HostId, runsOn: HostId | null): Spec {
   // The candidates for a vSwitch follow the ports, unless the file names them.
   const following = lansOf(spec.lans, entity).filter((lan) => hasUsualCandidates(spec, lan))
   const others = entity.hosts.filter((host) => host !== to)

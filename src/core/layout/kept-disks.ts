@@ -22,7 +22,8 @@ export function withKeptDisks(topology: Topology, former: Spec | null, formats: 
   const bind = (entity: TopologyEntity): TopologyEntity => {
     const running = findByName(former?.entities ?? [], entity.name)
     if (
-      entity.keep !== true ||
+      entity.keep === undefined ||
+      (entity.keep === 'until-change' && running?.keptUntilChange === true) ||
       !driverTraits[entity.driver].bootsDiskImages ||
       running === undefined ||
       !mayKeepDisk(running)

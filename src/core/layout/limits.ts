@@ -9,6 +9,7 @@ import type { Jetway, SpecEntity } from '../spec/spec.ts'
 import { isAttached, isDevice } from './doors.ts'
 import { type NetnsPermission, netnsRefusal } from './own-namespaces.ts'
 import { type JailNeeds, needOfJail } from './without-jail.ts'
+import type { Mounting } from '../spec/volumes.ts'
 
 /** Limits that the operator sets for this host and for individual owners. */
 export interface Limits {
@@ -114,6 +115,7 @@ const routerNamespaceMiB = 32
 
 /** A resolved or unresolved entity. */
 export type EntitySize = Pick<SpecEntity, 'memoryMiB' | 'users' | 'usr'> &
+  Mounting &
   JailNeeds & { readonly image: string | ImageRef }
 
 /** Returns the memory that an entity takes on its host, MiB. */

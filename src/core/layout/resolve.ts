@@ -29,6 +29,7 @@ import {
   type TopologyEntity,
   type TopologyLan
 } from '../spec/spec.ts'
+import { type IdleVolumes, resolveVolumes } from './volumes.ts'
 import { withNewNames } from './new-names.ts'
 import { specLimits } from '../spec/limits.ts'
 import { pickWords } from '../spec/word-types.ts'
@@ -70,11 +71,13 @@ export function resolveTopology(
   requested: Topology,
   placement: Placement,
   previous: Spec | null,
-  images: ReadonlyMap<string, ImageHash> = new Map()
+  images: ReadonlyMap<string, ImageHash> = new Map(),
+  idle: IdleVolumes = new Map()
 ): Spec {
   const topology = { ...requested, entities: requested.entities.map((entity) => withDoor(entity, previous)) }
   const addressed = addressedEntities(topology, withNewNames(previous, topology))
   const lans = resolveLans(topology, placement, previous, addressed)
+  const volumes = resolveVolumes(topology, previous, idle)
   const entities = addressed.map(({ entity, nics }) => {
     const place = placement.entities.get(entity.name)
     const { routes, computesRoutes } = routesOf(entity, nics, topology, addressed)
@@ -97,8 +100,9 @@ export function resolveTopology(
         hasArchives: undefined,
         hosts: portalsOf(entity, previous) ?? place?.hosts ?? [],
         pinned: place?.pinned ?? false,
-        restart: entity.restart ?? defaultRestart(place?.pinned === true, entity.keep === true),
+        restart: entity.restart ?? defaultRestart(place?.pinned === true, entity.keep !== undefined),
         ...keptFilesOf(entity, topology, previous),
+        volumes: volumes.get(entity.name),
         rollback: rollbackOf(entity, previous),
         generation: previous === null ? 0 : (findByName(previous.entities, entity.name)?.generation ?? 0),
         container: entity.container,
@@ -168,35 +172,39 @@ function resolveLans(
 
 /** Returns the files that an entity keeps: those that it has, or new ones. Throws ViolinError `topology-invalid`. */
 function keptFilesOf(
-  { name, formerName = name, keep, driver, users, restart, snapshotSeconds }: TopologyEntity,
+  { name, formerName = name, keep, volumes, driver, users, restart, snapshotSeconds }: TopologyEntity,
   { entities }: Topology,
   previous: Spec | null
-): { readonly [Field in 'keptSince' | 'keptOn' | 'keptAs']: SpecEntity[Field] } {
-  if (keep !== true) return { keptSince: undefined, keptOn: undefined, keptAs: undefined }
-  if (!isMachine({ driver }) || restart === 'failover' || snapshotSeconds !== undefined)
+): { readonly [Field in 'keptSince' | 'keptOn' | 'keptAs' | 'keptUntilChange']: SpecEntity[Field] } {
+  const none = { keptSince: undefined, keptOn: undefined, keptAs: undefined, keptUntilChange: undefined }
+  if (keep === undefined && volumes === undefined) return none
+  if (keep === undefined || !isMachine({ driver }) || restart === 'failover' || snapshotSeconds !== undefined)
     throw new ViolinError(
       'topology-invalid',
       `${name} cannot keep its files`,
-      'use `keep:` only for machines that do not fail over'
+      'use `keep:` and volumes only for machines that do not fail over'
     )
   const former =
     findByName(previous?.entities ?? [], name) ?? findByName(previous?.entities ?? [], formerName)
-  if (former?.keptSince === undefined) return { keptSince: nextVersion, keptOn: undefined, keptAs: undefined }
-  if (former.driver !== driver)
+  if (former?.keptSince === undefined) return { ...none, keptSince: nextVersion }
+  const keptUntilChange = keep === 'until-change' ? former.keptUntilChange : undefined
+  // Otherwise these changes give it a fresh root (plan/fresh-roots.ts).
+  const isBound = keptUntilChange === undefined || former.name !== name
+  if (isBound && former.driver !== driver)
     throw new ViolinError(
       'topology-invalid',
       `the files that ${name} keeps need \`driver: ${former.driver}\``,
       'leave its driver as it is, or run `violin up FILE` once with `keep: false`, which moves them to the trash'
     )
   // Without the ids of their owners, not even root could open them.
-  if (former.users === true && users !== true)
+  if (isBound && former.users === true && users !== true)
     throw new ViolinError(
       'topology-invalid',
       `the files that ${name} keeps need \`users: true\``,
       'leave that word, or run `violin up FILE` once with `keep: false`, which moves them to the trash'
     )
   const { keptSince, keptOn, keptAs } = former
-  if (former.name === name) return { keptSince, keptOn, keptAs }
+  if (former.name === name) return { keptSince, keptOn, keptAs, keptUntilChange }
   const rival = entities.find((one) => one.name !== name && [one.name, one.formerName].includes(former.name))
   if (rival !== undefined)
     throw new ViolinError(
@@ -205,13 +213,13 @@ function keptFilesOf(
       `omit the former name of ${name}`
     )
   const names = [...(keptAs ?? []), keptName(former.name, keptSince)]
-  return { keptSince: nextVersion, keptOn, keptAs: names.slice(-specLimits.formerNames) }
+  return { keptSince: nextVersion, keptOn, keptAs: names.slice(-specLimits.formerNames), keptUntilChange }
 }
 
 /** Returns the last rollback of an entity. A change of `keep:` gives up the files that it has prepared. */
 function rollbackOf({ name, keep }: TopologyEntity, previous: Spec | null): string | undefined {
   const former = findByName(previous?.entities ?? [], name)
-  return (former?.keptSince !== undefined) === (keep === true) ? former?.rollback : undefined
+  return (former?.keptSince !== undefined) === (keep !== undefined) ? former?.rollback : undefined
 }
 
 function imageOf(

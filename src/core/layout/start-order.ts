@@ -2,6 +2,7 @@
 import { findByName } from '../base/find-by-name.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import type { Spec, SpecEntity, Topology, TopologyEntity } from '../spec/spec.ts'
+import { withoutKeepers } from '../spec/spec.ts'
 
 type Ordered = Pick<TopologyEntity, 'name' | 'after'>
 
@@ -61,7 +62,7 @@ export function waitingIn(spec: Spec | null): SpecEntity[] {
 export function differsOnlyInWaiting(one: Spec, other: Spec): boolean {
   const [a, b] = [one, other].map((spec) => ({
     ...spec,
-    entities: withoutWaiting(spec).entities.map((entity) => ({ ...entity, keptOn: null }))
+    entities: withoutWaiting(spec).entities.map(withoutKeepers)
   }))
   return isDeepEqual(a, b)
 }

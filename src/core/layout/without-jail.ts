@@ -16,7 +16,7 @@ export function offerWithoutJail(jailRemedy: string): string {
 /** Returns the setting of an entity that needs a jail; null: the entity can run without one. */
 export function needOfJail(entity: JailNeeds): string | null {
   if (driverTraits[entity.driver].needsJail) return `the driver ${entity.driver}`
-  if (entity.keep === true || entity.keptSince !== undefined) return '`keep:`'
+  if (entity.keep !== undefined || entity.keptSince !== undefined) return '`keep:`'
   if (entity.shared !== undefined && entity.shared.length > 0) return '`shared:`'
   return entity.snapshotSeconds === undefined ? null : '`snapshot:`'
 }

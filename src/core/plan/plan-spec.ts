@@ -5,6 +5,7 @@ import { ascii, hex } from '../base/derive.ts'
 import type { Crypto, HostId } from '../base/ids.ts'
 import { carriedFrom, withCarriedFiles } from '../files/carried-files.ts'
 import { withContainerUsers } from '../layout/container-users.ts'
+import { withFreshRoots } from './fresh-roots.ts'
 import { type Inherited, withInherited } from '../layout/inherited.ts'
 import { type Programs, withInits } from '../layout/inits.ts'
 import { withKeptDisks } from '../layout/kept-disks.ts'
@@ -14,6 +15,7 @@ import type { ImageNeeds } from '../layout/placement/image-needs.ts'
 import { placeEntities, type PlacementHost } from '../layout/placement/placement.ts'
 import { placeWhole } from '../layout/placement/whole.ts'
 import { type Placement, resolveTopology } from '../layout/resolve.ts'
+import { type IdleVolumes, volumeHosts, withImageVolumes } from '../layout/volumes.ts'
 import type { RunsRecord } from '../records/record.ts'
 import type { ImageHash } from '../spec/image.ts'
 import type { Spec, SpecEntity, Topology } from '../spec/spec.ts'
@@ -32,6 +34,9 @@ export interface SpecRequest {
   readonly images: ReadonlyMap<string, ImageHash>
   readonly needs: ReadonlyMap<string, ImageNeeds>
   readonly programs: Programs
+  /** The paths that the image of each machine declares as volumes. */
+  readonly imageVolumes: ReadonlyMap<string, readonly string[]>
+  readonly idleVolumes: IdleVolumes
   readonly stranded: ReadonlyMap<string, HostId>
   /** The hosts of the VIOLIN that have left the mesh or are lost. */
   readonly gone: ReadonlySet<HostId>
@@ -52,28 +57,27 @@ export interface PlannedSpec {
 
 /** Throws ViolinError if the topology cannot be placed. */
 export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
-  const { topology, former, runs, hosts, inherited, needs } = request
+  const { topology, former, runs, hosts, inherited, needs, idleVolumes } = request
   const rank = (name: string, host: HostId): string =>
     hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
   const runnerOf = (entity: SpecEntity): HostId | null => expectedRunner(runs, entity)
   const keeperOf = ({ name }: SpecEntity): Keeper => request.keepers.get(name) ?? 'member'
   const marked = withPlainImages(withInherited(topology, inherited), request.programs, inherited)
-  const current = withInits(marked, request.programs, inherited)
+  const current = withImageVolumes(withInits(marked, request.programs, inherited), request.imageVolumes)
   const renamed = withNewNames(former, topology, runnerOf)
   const wanted = withKeptDisks(withContainerUsers(current, request.programs, hosts, renamed), renamed, needs)
+  const withVolumes = volumeHosts(wanted, former, idleVolumes, runnerOf)
   const placeOn = (some: readonly PlacementHost[]): Placement => {
-    const placed = placeEntities(wanted, some, renamed, rank, needs, request.stranded, runnerOf)
+    const placed = placeEntities(wanted, some, renamed, rank, needs, request.stranded, runnerOf, withVolumes)
     // No running machine may stop because of its list of hosts.
     const safe = withoutOutdatedSpares(placed, former, runs)
     return withMoveSources(safe, former, runs, (host) => request.gone.has(host))
   }
   const placement = topology.among ? placeWhole(topology.among, hosts, former, placeOn) : placeOn(hosts)
-  const resolved = withCarriedFiles(
-    resolveTopology(wanted, placement, former, request.images),
-    placement.entities,
-    request
-  )
-  const loaded = withBoundDns(withBoundAccess(resolved, former), former)
+  const resolved = resolveTopology(wanted, placement, former, request.images, idleVolumes)
+  const renewed = withFreshRoots(resolved, wanted, former, runs)
+  const carried = withCarriedFiles(renewed, placement.entities, request)
+  const loaded = withBoundDns(withBoundAccess(carried, former), former)
   const isCarried = (before: SpecEntity, after: SpecEntity): boolean =>
     carriedFrom(before, after, runs) !== null
   const changes = planChanges(former, loaded, placement, runnerOf, keeperOf, isCarried)

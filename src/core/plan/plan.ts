@@ -8,7 +8,7 @@ import { isMachine } from '../spec/drivers.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import { inherits, type Spec, type SpecEntity, type SpecLan, withoutLinkSettings } from '../spec/spec.ts'
 import type { WordTable } from '../spec/word-types.ts'
-import { entityWords, lanWords, violinWords } from '../spec/words.ts'
+import { containerWords, entityWords, lanWords, violinWords } from '../spec/words.ts'
 import { hasNewMtu, isLiveChange, type MachineSpec, restartCauses } from '../run/machine-change.ts'
 import { machineSpecOf } from '../run/reconcile.ts'
 import { leavesHost } from '../run/claims.ts'
@@ -27,8 +27,11 @@ export interface Change {
   readonly why: string
   /** Old and new values, for vLANs and entities that exist before and after the change. */
   readonly values?: readonly ValueChange[]
-  /** What a restart or removal does to the files of an entity that has had `keep:`. `kept` also if a copy keeps them. */
-  readonly keptFiles?: 'kept' | 'deleted'
+  /**
+   * What a restart or removal does to the files of an entity that has had `keep:`. `kept` also if a copy keeps them.
+   * `renewed`: it gets a fresh root because of `keep: until-change`.
+   */
+  readonly keptFiles?: 'kept' | 'renewed' | 'deleted'
 }
 
 /** `gone`: it is no longer a member. */
@@ -160,6 +163,20 @@ function withKeptFiles(
 ): Change {
   if (before.keptSince === undefined || (change.kind !== 'restart' && change.kind !== 'remove')) return change
   const fate = keeperOf(before) === 'member' ? trashNotice : deletionNotice
+  const ended = (before.volumes ?? []).filter(
+    ({ name, scope }) => scope === 'machine' && after?.volumes?.some((one) => one.name === name) !== true
+  )
+  if (after !== undefined && ended.length > 0) {
+    const paths = listFirst(
+      ended.map(({ path }) => path),
+      maxNamed
+    )
+    return { ...change, why: `${change.why}; its volume at ${paths} goes to the trash`, keptFiles: 'deleted' }
+  }
+  if (after?.keptUntilChange && after.keptSince !== before.keptSince) {
+    const volumes = after.volumes === undefined ? '' : ', and keeps its volumes'
+    return { ...change, why: `${change.why}; gets a fresh root${volumes}`, keptFiles: 'renewed' }
+  }
   if (after?.keptSince !== before.keptSince)
     return { ...change, why: `${change.why}; ${fate}`, keptFiles: 'deleted' }
   if (keeperOf(before) === 'gone')
@@ -193,7 +210,10 @@ function withSharedLosses(
   const { keptFiles, ...rest } = change
   return keptFiles === 'kept'
     ? { ...rest, why: `${change.why}, except those in ${paths}` }
-    : { ...change, why: `${change.why}; loses the files written to ${paths}` }
+    : {
+        ...(keptFiles === 'renewed' ? rest : change),
+        why: `${change.why}; loses the files written to ${paths}`
+      }
 }
 
 /** Returns a warning for each machine that an edit without a plan restarts, such as `violin nic add`. */
@@ -302,22 +322,24 @@ function entityChange(
 
 /** Returns what changed in an entity, with the words of the topology file. */
 function changedWords(before: SpecEntity, after: SpecEntity): string[] {
-  return changedFields(before, after).flatMap((field): string | string[] => {
+  const words = changedFields(before, after).flatMap((field): string | string[] => {
     if (field === 'computesRoutes') return []
     if (field === 'memoryMiB') return 'memory'
     if (field === 'limitsPrograms') return 'memory limit'
-    if (field === 'keptSince') return 'keep'
+    if (field === 'keptSince') return after.keptUntilChange && before.keptSince !== undefined ? [] : 'keep'
+    if (field === 'keptUntilChange') return 'keep'
     if (field === 'aliases') return 'alias'
     if (field === 'keptOn' || field === 'keptAs' || field === 'rollback' || field === 'hasArchives') return []
     if (field === 'fileSets') return 'files that this host cannot compare'
     if (field === 'container') {
       const words = changedFields(before.container ?? {}, after.container ?? {})
-      return [...new Set(words.map((word) => (word === 'plainImage' ? 'command' : word)))]
+      return words.map((word) => (word === 'plainImage' ? 'command' : keyOf(containerWords, word)))
     }
     const isRelinked =
       field === 'nics' && isDeepEqual(withoutLinkSettings(before.nics), withoutLinkSettings(after.nics))
     return isRelinked ? 'links' : keyOf(entityWords, field)
   })
+  return [...new Set(words)]
 }
 
 function keyOf(words: WordTable, field: string): string {

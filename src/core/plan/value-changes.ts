@@ -11,6 +11,7 @@ import { parentFolders, sizeOfFile } from '../spec/stored-files.ts'
 import type { EntityFile, Spec, SpecEntity, SpecLan, SpecNic } from '../spec/spec.ts'
 import { type Words, writeWords } from '../spec/word-types.ts'
 import { containerWords, entityWords, lanWords, violinWords } from '../spec/words.ts'
+import { mountOf } from '../spec/volumes.ts'
 
 export interface ValueChange {
   /** The entity or vLAN and its setting, such as `vhost1 eth0`. */
@@ -138,6 +139,9 @@ function entityValues(entity: SpecEntity): Values {
       memory: `${memoryMiB} MiB`,
       restart,
       keep: entity.keptSince === undefined ? undefined : 'true',
+      ...Object.fromEntries(
+        (entity.volumes ?? []).map(mountOf).map(({ path, name = 'anonymous' }) => [`volume ${path}`, name])
+      ),
       ...wordTexts(containerWords, container),
       ...wordTexts(entityWords, withoutRules),
       alias: aliasesOf(entity).join(' ') || undefined,

@@ -404,7 +404,9 @@ export function hostsNamedIn(spec: Spec): ReadonlySet<HostId> {
   const cached = namedHosts.get(spec)
   if (cached !== undefined) return cached
   const offered = (spec.offers ?? []).map(({ to }) => to)
-  const keeping = spec.entities.flatMap(({ keptOn }) => keptOn ?? [])
+  const keeping = spec.entities
+    .flatMap((entity) => [entity, ...(entity.volumes ?? [])])
+    .flatMap(({ keptOn }) => keptOn ?? [])
   const hosts = new Set([
     ...[...spec.lans, ...spec.entities].flatMap((part) => part.hosts),
     ...offered,

@@ -23,7 +23,7 @@ export interface MachineSpec extends SpecEntity {
 }
 
 /**
- * Whether a change of a field that is not a word restarts the machine. `files` and the live part are compared separately. `start` is
+ * Whether a change of a field that is not a word restarts the machine. `files`, `volumes` and the live part are compared separately. `start` is
  * generated text, which may differ between releases, so `services` is compared instead. Fields of later releases are
  * unknown here and ignored.
  */
@@ -49,6 +49,8 @@ const restarts: Readonly<Record<Exclude<keyof MachineSpec, keyof EntityWords>, b
   rollback: true,
   keptOn: false,
   keptAs: false,
+  keptUntilChange: false,
+  volumes: false,
   exit: false,
   limitsPrograms: false,
   files: false,
@@ -77,6 +79,7 @@ const restartFields: readonly (keyof MachineSpec)[] = [
 export function restartCauses(running: MachineSpec, desired: MachineSpec): (keyof MachineSpec)[] {
   const changed = restartFields.filter((field) => !isDeepEqual(running[field], desired[field]))
   if (!isDeepEqual(ownFiles(running), ownFiles(desired))) changed.push('files')
+  if (!isDeepEqual(mountedFiles(running), mountedFiles(desired))) changed.push('volumes')
   if (restartsForNics(running.nics, desired)) changed.push('nics')
   return changed
 }
@@ -112,7 +115,8 @@ export function hasNewMtu(before: readonly NicSettings[], after: readonly NicSet
  */
 export function restartValues(machine: MachineSpec): object {
   const fields = restartFields.toSorted().map((field) => [field, machine[field]])
-  return { ...Object.fromEntries(fields), services: machine.services ?? [], files: ownFiles(machine) }
+  const { services = [] } = machine
+  return { ...Object.fromEntries(fields), services, files: ownFiles(machine), volumes: mountedFiles(machine) }
 }
 
 /** Returns whether two specs of an entity need the same machine, so that the machine needs no change. */
@@ -133,6 +137,10 @@ function hasSameLivePart(one: MachineSpec, other: MachineSpec): boolean {
 function livePart({ nics, routes, routeGraph, limitsPrograms, files, generated }: MachineSpec): unknown {
   const live = files.filter(({ path }) => livePaths.includes(path) && generated?.includes(path))
   return [withoutLinkSettings(nics), routes, routeGraph, limitsPrograms, live]
+}
+
+function mountedFiles({ volumes }: MachineSpec): unknown {
+  return volumes?.map(({ path, name, since }) => ({ path, name, since }))
 }
 
 function ownFiles({ files, generated }: MachineSpec): MachineSpec['files'] {

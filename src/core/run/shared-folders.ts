@@ -1,19 +1,14 @@
-/** Identifies a host's copies of the folders in `shared:`, and decides which of them a machine loses. */
+/** Decides which copies of the folders in `shared:` a machine loses. */
 import type { Diagnosis } from '../base/diagnosis.ts'
 import { listFirst } from '../base/list-first.ts'
 import type { SharedFolder, SpecEntity } from '../spec/spec.ts'
+import { sharedIdentity } from '../spec/shared-identity.ts'
 
 /** Start of the path of the empty file that marks a folder which follows the folder of a lab (client/lab-folder). */
 export const labMarkPrefix = '/.violin-lab-'
 
 /** Hosts, and machines of each host, that one warning names. */
 const maxNamed = 3
-
-/** Returns a text that is equal for the folders that are one copy. Stored copies are named by its digest, so it must not change. */
-export function sharedIdentity({ path, source, files, archive }: SharedFolder): string {
-  const contents = archive?.stored?.hash ?? files.map((file) => [file.path, file.mode, file.stored?.hash])
-  return JSON.stringify([source, source === '' ? path : '', contents])
-}
 
 export function isLabFolder({ files }: SharedFolder): boolean {
   return files.some(({ path }) => path.startsWith(labMarkPrefix))
@@ -50,6 +45,8 @@ export function separatedFolders<Machine extends Pick<SpecEntity, 'name' | 'shar
 /** Returns the paths of the shared folders whose files a machine no longer has after a change. */
 export function lostSharedPaths(before: SpecEntity, after: SpecEntity, moves: boolean): string[] {
   const staying = new Set(moves ? [] : after.shared?.map(sharedIdentity))
+  for (const { sharedFolder } of moves ? [] : (after.volumes ?? []))
+    if (sharedFolder !== undefined) staying.add(sharedFolder)
   const replaced = unsyncedFolders(before).filter((folder) => !staying.has(sharedIdentity(folder)))
   // A volume that becomes a shared folder has other files then.
   const hidden = (after.shared ?? []).filter(({ path }) => before.container?.volumes?.includes(path))

@@ -87,5 +87,5 @@ const pageBytes = 4_096
 export function filesMemory({ files, keep }: Pick<TopologyEntity, 'files' | 'keep'>): number {
   const pages = files.reduce((sum, file) => sum + Math.ceil(sizeOfFile(file) / pageBytes), 0)
   const filesMiB = Math.ceil((pages * pageBytes) / 2 ** 20)
-  return keep === true || filesMiB <= 1 ? 0 : 2 * filesMiB
+  return keep !== undefined || filesMiB <= 1 ? 0 : 2 * filesMiB
 }

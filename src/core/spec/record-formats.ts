@@ -46,5 +46,7 @@ export const recordFormats = {
   /** Partitions and delays between groups of machines. */
   pathRules: 30,
   /** The host of a router computes its static routes. */
-  computedRoutes: 31
+  computedRoutes: 31,
+  /** Volumes, and further mounts of a machine. */
+  volumes: 32
 } as const

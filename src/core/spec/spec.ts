@@ -8,9 +8,11 @@ import type { DriverName } from './drivers.ts'
 import type { HostId } from '../base/ids.ts'
 import type { ImageHash, ImageRef } from './image.ts'
 import type { LinkSettings } from './link.ts'
+import type { SpecVolume, VolumeMount } from './volumes.ts'
 import type {
   ContainerSettings,
   EntityWords,
+  Keep,
   LanWords,
   PlacementWords,
   RestartPolicy,
@@ -133,6 +135,9 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly env: Readonly<Record<string, string>>
   readonly files: readonly EntityFile[]
   readonly shared?: readonly SharedFolder[]
+  readonly keep?: Keep
+  /** A machine with volumes has `keep`. */
+  readonly volumes?: readonly VolumeMount[]
   /** Text of a script that runs once inside when the entity is up. */
   readonly run?: string
   readonly container?: ContainerSettings
@@ -182,6 +187,8 @@ export interface Topology extends ViolinWords {
   readonly inputs?: TopologyInputs
   /** It has values from the user's environment or from a `.env`, which a plan must not print. */
   readonly hidesValues?: true
+  /** Its named volumes begin empty and end with it, so an experiment or a class never gets the files of another VIOLIN. */
+  readonly hasOwnVolumes?: true
   /** For a lab of another tool: its folder on the host that applies it. */
   readonly labFolder?: string
   /**
@@ -254,6 +261,10 @@ export interface SpecEntity extends EntityWords {
   readonly keptOn?: HostId
   /** The names that these files had before the machine was renamed, oldest first. Their host may have missed versions. */
   readonly keptAs?: readonly string[]
+  /** For `keep: until-change`: a change of the machine begins new files (plan/fresh-roots.ts). */
+  readonly keptUntilChange?: true
+  /** A machine with volumes has `keptSince`. */
+  readonly volumes?: readonly SpecVolume[]
   /** The id of its last rollback. Its host has prepared the files and memory of its next start under this id. */
   readonly rollback?: string
   /** Its owner stopped it; it keeps its hosts and addresses. */
@@ -278,12 +289,29 @@ export interface SpecEntity extends EntityWords {
   readonly unknown?: UnknownFields
 }
 
+export function keepOf({ keptSince, keptUntilChange }: SpecEntity): Keep | undefined {
+  if (keptSince === undefined) return undefined
+  return keptUntilChange ? 'until-change' : true
+}
+
+/** Returns a volume whose files the next version replaces. `keptOn`: the host that has prepared the new ones. */
+export function withNewFiles(volume: SpecVolume, keptOn?: HostId): SpecVolume {
+  const { keptOn: _, sharedFolder: __, ...rest } = volume
+  return { ...rest, since: nextVersion, replaces: volume.since, ...(keptOn && { keptOn }) }
+}
+
+/** Returns an entity without the hosts of its files, which every version updates by itself. */
+export function withoutKeepers(entity: SpecEntity): SpecEntity {
+  const { keptOn: _, volumes, ...rest } = entity
+  return { ...rest, ...(volumes && { volumes: volumes.map(({ keptOn: __, ...volume }) => volume) }) }
+}
+
 /** Returns whether these files are those that a machine had under a former name. */
 export function inherits({ keptAs }: SpecEntity, entity: string, since: number | undefined): boolean {
   return since !== undefined && keptAs?.includes(keptName(entity, since)) === true
 }
 
-/** Returns the name of the folder (`netns`) or disk (`uml`, `qemu`) with the files of a machine. */
+/** Returns the name of the folder or disk with the files of a machine, or of a volume with that key. */
 export function keptName(entity: string, since: number): string {
   return `${entity}.${since}`
 }

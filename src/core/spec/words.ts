@@ -12,6 +12,7 @@ import { recordFormats } from './record-formats.ts'
 import { type Dns, dnsWords } from './dns/words.ts'
 import { maxSnapshotMs, minSnapshotMs, specLimits } from './limits.ts'
 import { delayWords, faultWords, maxPathRules, type PathRule } from './path-rules.ts'
+import { isTmpfsOption, parseTmpfs } from './tmpfs.ts'
 import type { Words } from './word-types.ts'
 
 /** Maximum number of forwarding threads of a VIOLIN on one host: datagrams have three bits for the thread. */
@@ -352,7 +353,9 @@ export function isContainerUser(user: string): boolean {
 }
 
 const maxReadyLength = 4_096
-const maxVolumes = 64
+export const maxVolumes = 64
+/** Limit of `readonly:` and of `permissions:`. */
+const maxPaths = 256
 
 /** HOST_NAME_MAX of Linux is 64. */
 function isHostname(name: string): boolean {
@@ -361,6 +364,36 @@ function isHostname(name: string): boolean {
 
 function isFolder(path: string): boolean {
   return /^\/[^\0\n]*$/.test(path) && path.length <= specLimits.path
+}
+
+/** Returns whether a path is normalised, and is neither the root nor in a folder of the kernel. */
+export function isMountPoint(path: string): boolean {
+  return isFolder(path) && !/\/\.{0,2}(?:\/|$)|^\/(?:proc|sys|dev)(?:\/|$)/.test(path)
+}
+
+export const mountPointRemedy = 'use an absolute path outside of /dev, /proc and /sys'
+
+function isTmpfs(entry: string): boolean {
+  const { path, options } = parseTmpfs(entry)
+  return isMountPoint(path) && options.every(isTmpfsOption)
+}
+
+export interface Permissions {
+  readonly owner?: string
+  readonly mode?: string
+}
+
+const permissionWords: Words<Permissions> = {
+  owner: {
+    type: { ...text(isContainerUser), hint: 'is not a user: write `web` or `1000:1000`' },
+    brief: 'The user, with an optional group',
+    format: recordFormats.volumes
+  },
+  mode: {
+    type: { ...text((mode) => /^0?[0-7]{3}$/.test(mode)), hint: 'is not an octal mode: write it as "0400"' },
+    brief: 'The permission bits, in octal',
+    format: recordFormats.volumes
+  }
 }
 
 function isCommandLine(line: string): boolean {
@@ -375,6 +408,9 @@ export interface ContainerSettings {
   readonly workdir?: string
   readonly hostname?: string
   readonly volumes?: readonly string[]
+  readonly tmpfs?: readonly string[]
+  readonly readOnly?: readonly string[]
+  readonly permissions?: Readonly<Record<string, Permissions>>
   /** A line for /bin/sh. */
   readonly ready?: string
   /** Absent: the program of an image runs once, and that of the topology restarts after a failure. */
@@ -423,6 +459,40 @@ export const containerWords: Words<ContainerSettings> = {
     brief: 'Folders that exist when the program starts. A volume inside a shared folder is not shared',
     format: recordFormats.serviceWords
   },
+  tmpfs: {
+    type: {
+      kind: 'list',
+      of: { ...text(isTmpfs), hint: 'is not a tmpfs: write it as /tmp or /tmp:size=64m,mode=1777' },
+      max: maxVolumes
+    },
+    brief:
+      'Folders in memory that are empty at each start, with the options of Docker, such as /tmp:size=64m',
+    format: recordFormats.volumes
+  },
+  readOnly: {
+    key: 'readonly',
+    type: {
+      kind: 'list',
+      of: {
+        ...text((path) => path === '/' || isMountPoint(path)),
+        hint: `is not valid: ${mountPointRemedy}`
+      },
+      max: maxPaths
+    },
+    brief:
+      'Files, folders or volumes that programs cannot change; / for the root. Mounts below them stay writable',
+    format: recordFormats.volumes
+  },
+  permissions: {
+    type: {
+      kind: 'named',
+      of: { kind: 'map', words: permissionWords },
+      max: maxPaths,
+      names: { isValid: isMountPoint, remedy: mountPointRemedy }
+    },
+    brief: 'Path of a file → the `owner:` and `mode:` that it gets at each start',
+    format: recordFormats.volumes
+  },
   ready: {
     type: {
       ...text(isCommandLine),
@@ -463,7 +533,6 @@ export interface PlacementWords {
   readonly near?: readonly string[]
   readonly apart?: readonly string[]
   readonly restart?: RestartPolicy
-  readonly keep?: true
 }
 
 export const placementWords: Words<PlacementWords> = {
@@ -490,11 +559,9 @@ export const placementWords: Words<PlacementWords> = {
       'After a failure of the machine or its host: failover to another host, on-failure on the same host, or never',
     hasDefault: true,
     format: null
-  },
-  keep: {
-    type: { kind: 'flag' },
-    brief: 'Stores its changed files on the disk of its host, so that they survive restarts and reboots',
-    hasDefault: true,
-    format: null
   }
 }
+
+/** The values of `keep:`. With `until-change`, a changed machine begins with the files of its image again. */
+export const keepValues = [true, 'until-change'] as const
+export type Keep = (typeof keepValues)[number]

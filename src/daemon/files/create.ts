@@ -11,7 +11,7 @@ import { FileLosses } from './file-losses.ts'
 import { FrozenMachines, type FrozenMachinesParts } from './frozen-machines.ts'
 import { KeptFiles } from './kept-files.ts'
 import { KeptHandover, type KeptHandoverParts } from './kept-handover.ts'
-import { KeptStore } from './kept-store.ts'
+import { type KeptId, KeptStore } from './kept-store.ts'
 import { MachineFiles, type MachineFilesParts } from './machine-files.ts'
 import { MachineMemory } from './machine-memory.ts'
 import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
@@ -22,6 +22,7 @@ import { SentFiles } from './sent-files.ts'
 import { SliceRenewals, type SliceRenewalsParts } from './slice-renewals.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
 import { StoredLogs } from './stored-logs.ts'
+import { StoredVolumes } from './stored-volumes.ts'
 import { ReplacedEdits } from './replaced-edits.ts'
 import { Trash } from './trash.ts'
 import { TrashForecast } from './trash-forecast.ts'
@@ -59,6 +60,7 @@ export interface Files {
   readonly frozenMachines: FrozenMachines
   readonly sentFiles: SentFiles
   readonly keptFiles: KeptFiles
+  readonly storedVolumes: StoredVolumes
   readonly sharedFiles: SharedFiles
   readonly checkpoints: CheckpointStore
   readonly checkpointSteps: CheckpointSteps
@@ -74,7 +76,10 @@ export interface Files {
 export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
   const { dir, host, mesh, peers, slices, settings, log, runtime } = needs
   const { claimOf, configuredIn, isAlive, configured, runsHere, isUnused, freezeOf, hasStarted } = runtime
-  const common = { ...commonParts(needs), ...openTrash(needs, cleanup), sentFiles: new SentFiles() }
+  const sentFiles = new SentFiles()
+  const keptFolder = join(dir, 'kept')
+  const store = new KeptStore(keptFolder, slices)
+  const common = { ...commonParts(needs), ...openTrash(needs, store, cleanup), sentFiles }
   const takeCopyFor: MachineFilesParts['takeCopyFor'] = (request, to) => snapshots.takeCopyFor(request, to)
   const files = new MachineFiles({ ...common, dir, takeCopyFor })
   const snapshots: Snapshots = cleanup.adopt(
@@ -89,8 +94,6 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     (one) => one.close()
   )
   const renewals = new SliceRenewals({ ...common, files, isAlive, folder: join(dir, 'renewed') })
-  const keptFolder = join(dir, 'kept')
-  const store = new KeptStore(keptFolder, slices)
   const notes = cleanup.adopt(openSharedNotes(join(dir, 'shared-notes'), log), (one) => one.close())
   const sharedFiles = new SharedFiles({ ...common, store, notes, renewals, keptFolder })
   const losses = cleanup.adopt(new FileLosses({ ...common, sharedFiles, folder: join(dir, 'runs') }), (one) =>
@@ -116,24 +119,24 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const images = imageFolder(dir)
   const checkpointsFolder = join(dir, 'checkpoints')
   const checkpoints = new CheckpointStore({ ...keeping, keptFolder, images, folder: checkpointsFolder })
+  const restore = (id: KeptId): Promise<void> =>
+    keptFiles.finishRename(id).then(() => checkpoints.restore(id))
+  const handover = new KeptHandover({ ...keeping, claimOf, restore })
   const keptFiles: KeptFiles = new KeptFiles({
     ...keeping,
-    handover: new KeptHandover({
-      ...keeping,
-      claimOf,
-      restore: (id) => keptFiles.finishRename(id).then(() => checkpoints.restore(id))
-    }),
+    handover,
     losses,
     connect: (one) => peers.connect(one)
   })
+  const storedVolumes = new StoredVolumes({ ...keeping, handover, keptFiles })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
   const stores = { keptFiles, sharedFiles, checkpoints, replacedEdits: new ReplacedEdits(common) }
   const trashForecast = new TrashForecast({ ...common, keptFolder, checkpointsFolder })
   const trashRequests = new TrashRequests({ ...common, ...stores })
   const diskParts = { trash: common.trash, diskRules: new DiskRules(common), trashForecast, trashRequests }
   const logs = new StoredLogs({ ...common, folder: join(dir, 'logs') })
-  const moving = { movedFiles, restarts, renewals, frozenMachines, sentFiles: common.sentFiles }
-  return { ...stores, ...diskParts, ...moving, logs, checkpointSteps }
+  const moving = { movedFiles, restarts, renewals, frozenMachines, sentFiles }
+  return { ...stores, ...diskParts, ...moving, logs, checkpointSteps, storedVolumes }
 }
 
 type CommonParts = HostParts<'records' | 'slices' | 'mesh' | 'eventLog' | 'log'> &
@@ -163,13 +166,18 @@ function commonParts(needs: Needs): CommonParts {
   }
 }
 
-function openTrash(needs: Needs, cleanup: AsyncDisposableStack): { trash: Trash; usage: OwnerUsage } {
+function openTrash(
+  needs: Needs,
+  store: KeptStore,
+  cleanup: AsyncDisposableStack
+): { trash: Trash; usage: OwnerUsage } {
   const { dir, host, records, settings } = needs
   const usage = new OwnerUsage({
     dir,
     records,
     self: host.identity.id,
-    budgetMiB: () => settings.ownerDiskMiB
+    budgetMiB: () => settings.ownerDiskMiB,
+    ownerOfVolumes: (violin) => store.originOf(violin)?.owner
   })
   const trash = new Trash({ ...needs, usage, folder: join(dir, 'trash') })
   cleanup.defer(() => trash.close())

@@ -5,6 +5,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { expectedRunner, leavesHost } from '#core/run/claims.ts'
 import { lanMembers } from '#core/run/reconcile.ts'
 import { keptName, type Spec, type SpecEntity } from '#core/spec/spec.ts'
+import { volumeKey, volumesOf } from '#core/spec/volumes.ts'
 import { bindStoreName } from '#slice/shared-name.ts'
 import { copiesNeededBy, copiesOf, usersOn } from './shared-files.ts'
 
@@ -84,6 +85,9 @@ export function storedFilesOf({
   for (const entity of entities) {
     const { name, keptSince } = entity
     if (keptSince !== undefined) files.push({ kind: 'kept', name, entry: keptName(name, keptSince) })
+    for (const { name: volume, path, since, scope } of volumesOf(entity))
+      if (scope !== undefined)
+        files.push({ kind: 'kept', name: `${name}:${path}`, entry: keptName(volumeKey(volume), since) })
     for (const copy of copiesOf(entity)) files.push({ kind: 'shared', name: copy.path, entry: copy.name })
   }
   return [...new Map(files.map((one) => [one.entry, one])).values()]

@@ -1,17 +1,26 @@
 /**
- * Provides the files of machines with `keep:` before they start here: creates them, or takes them over from the host that
- * has them (core/files/kept-files.ts). Moves them to the trash when no record names them any more.
+ * Provides the volumes and the kept root of a machine before it starts here: creates them, or takes them over from the host
+ * that has them (core/files/kept-files.ts). Moves them to the trash when no record names them any more, except named volumes.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
-import { expectedKeeper, type KeptState, locateKeptFiles } from '#core/files/kept-files.ts'
+import { heirOf } from '#core/files/idle-volumes.ts'
+import {
+  expectedKeeper,
+  findKept,
+  type Kept,
+  keptOf,
+  type KeptState,
+  locateKeptFiles
+} from '#core/files/kept-files.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
 import { inherits, type SpecEntity } from '#core/spec/spec.ts'
-import { type FilesFormat, filesToReclaim, type TrashItem } from '#core/files/trash.ts'
+import { volumeKey, volumeNameOf } from '#core/spec/volumes.ts'
+import { type FilesFormat, filesToReclaim, type TrashContent, type TrashItem } from '#core/files/trash.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import type { SliceEntity } from '#slice/contract.ts'
 import type { HostParts } from '../peers/host-parts.ts'
@@ -20,7 +29,7 @@ import { HeldRecords } from './held-records.ts'
 import { KeptDuplicates } from './kept-duplicates.ts'
 import { createEntry, keptKindOf } from './kept-formats.ts'
 import type { KeptHandover } from './kept-handover.ts'
-import { type KeptId, type KeptStore, keyOf } from './kept-store.ts'
+import { idOf, type KeptId, type KeptStore, keyOf, type VolumeLabel } from './kept-store.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import { originOf, type Trash } from './trash.ts'
 
@@ -56,8 +65,9 @@ export interface KeptFilesParts extends HostParts<'records' | 'slices' | 'mesh' 
   readonly onChange: () => void
 }
 
-/** The attempts to get the files of one machine. */
+/** The attempts to get one root or volume. */
 interface Attempts {
+  readonly machine: string
   readonly claim: number
   /** Why the machine waits. */
   reason: string
@@ -79,11 +89,13 @@ export class KeptFiles {
     this.#heldRecords = new HeldRecords(parts.self, parts.records)
     this.#duplicates = new KeptDuplicates({
       ...parts,
-      machineOf: (id) => this.#machineOf(id),
+      machineOf: (id) => this.#keptOf(id)?.machine,
       // No record names version 0, so no merge reclaims these files.
       discard: (id) => this.#discard(id, parts.records.view.violins.get(id.violin), 0)
     })
     for (const id of parts.store.all()) this.#noteMachine(id)
+    // This must precede the start of the heir's slice.
+    parts.records.onChange((changed) => changed.some(({ kind }) => kind === 'violin') && this.#passOnUsers())
     reclaimProtocol.serve(parts.mesh, (id, from) => this.#reclaim(id as KeptId, from))
   }
 
@@ -91,43 +103,55 @@ export class KeptFiles {
     return this.#parts.limitMiB()
   }
 
-  /** Returns the machines whose files are on this host, as NAME/ENTITY. */
+  /** Returns the machines whose files are on this host, as NAME/ENTITY, and its idle volumes. */
   storedHere(): string[] {
     const { store, records } = this.#parts
     return store
       .all()
       .filter((id) => store.has(id) && this.#isNeeded(id))
-      .map(
-        ({ violin, entity }) => `${records.view.violins.get(violin)?.name ?? violin.slice(0, 12)}/${entity}`
-      )
+      .flatMap((id) => {
+        const violin =
+          records.view.violins.get(id.violin)?.name ??
+          store.labelOf(id)?.origin.name ??
+          id.violin.slice(0, 12)
+        const volume = volumeNameOf(id.entity)
+        if (volume === null) return `${violin}/${id.entity}`
+        return this.#keptOf(id) === undefined ? `the volume ${violin}/${volume}` : []
+      })
   }
 
   /** Returns whether a machine is stopped only while its files are sent. */
-  isHeld(violin: ViolinId, { name, keptSince }: SpecEntity): boolean {
-    return (
-      keptSince !== undefined &&
-      this.#parts.handover.receiverOf({ violin, entity: name, since: keptSince }) !== null
-    )
+  isHeld(violin: ViolinId, entity: SpecEntity): boolean {
+    return keptOf(entity).some((kept) => this.#parts.handover.receiverOf(idOf(violin, kept)) !== null)
   }
 
-  /** Returns why an entity must not run here now, even if it does; null: it may. Starts to get its files. */
+  /** Returns why an entity must not run here now, even if it does; null: it may. Starts to get its files, one after the other. */
   waitsFor(violin: ViolinView, entity: SliceEntity, isStarted: boolean): string | null {
-    if (entity.keptSince === undefined) return null
+    for (const kept of keptOf(entity)) {
+      const reason = this.#waitsForOne(violin, kept, entity.claim, isStarted)
+      if (reason !== null) return reason
+    }
+    return null
+  }
+
+  #waitsForOne(violin: ViolinView, kept: Kept, claim: number, isStarted: boolean): string | null {
     const { store, handover, nameOf } = this.#parts
-    const id = { violin: violin.id, entity: entity.name, since: entity.keptSince }
+    const id = idOf(violin.id, kept)
     const receiver = handover.receiverOf(id)
     if (receiver !== null) return `sends its files to ${nameOf(receiver)}`
     const rival = this.#duplicates.rivalOf(id, isStarted)
     if (rival !== undefined) return `waits for ${nameOf(rival.host)}, which may have newer files`
     if (store.has(id)) return this.#removals.has(keyOf(id)) ? 'prepares its files' : null
     const former = this.#attempts.get(keyOf(id))
+    const machine = kept.machine.name
     // A new claim, as after another move, does not wait for the pause.
+    const isNewClaim = former?.machine === machine && former.claim !== claim && former.phase !== 'working'
     const attempts: Attempts =
-      former !== undefined && (former.claim === entity.claim || former.phase === 'working')
-        ? former
-        : { claim: entity.claim, reason: 'prepares its files', phase: 'due', transfers: 0 }
+      former === undefined || isNewClaim
+        ? { machine, claim, reason: 'prepares its files', phase: 'due', transfers: 0 }
+        : former
     this.#attempts.set(keyOf(id), attempts)
-    if (attempts.phase === 'due') void this.#attempt(violin, entity, id, attempts)
+    if (attempts.phase === 'due') void this.#attempt(violin, kept, attempts)
     return attempts.reason
   }
 
@@ -138,9 +162,11 @@ export class KeptFiles {
         this.#noteMachine(id)
         this.#duplicates.check(id)
       } else void this.#removalOf(id)
-    const awaited = this.#parts.store
-      .all()
-      .filter((id) => this.#isStored(id) && (this.#isNeeded(id) || this.#heirOf(id) !== undefined))
+    const isAwaited = (id: KeptId): boolean =>
+      volumeNameOf(id.entity) === null
+        ? this.#isNeeded(id) || this.#heirOf(id) !== undefined
+        : this.#keptOf(id) !== undefined
+    const awaited = this.#parts.store.all().filter((id) => this.#isStored(id) && isAwaited(id))
     this.#heldRecords.update(new Set(awaited.map((id) => id.violin)))
     if (violin !== undefined) await this.settled(violin)
   }
@@ -150,14 +176,12 @@ export class KeptFiles {
     for (const id of this.#parts.store.all()) if (id.violin === violin) await this.#removals.get(keyOf(id))
   }
 
-  /** Resolves when this host has no files under a former name of a machine. Throws ViolinError `refused`. */
+  /** Resolves when this host has these files under no former name of their machine, and in no former VIOLIN. Throws ViolinError `refused`. */
   async finishRename(id: KeptId): Promise<void> {
-    const machine = this.#machineOf(id)
-    if (machine?.keptAs === undefined) return
+    const kept = this.#keptOf(id)
+    if (kept === undefined || !hasFormerName(kept)) return
     const formerIds = (): KeptId[] =>
-      this.#parts.store
-        .all()
-        .filter(({ violin, entity, since }) => violin === id.violin && inherits(machine, entity, since))
+      this.#parts.store.all().filter((former) => isDeepEqual(this.#heirOf(former), id))
     for (const former of formerIds()) if (!this.#isNeeded(former)) await this.#removalOf(former)
     if (formerIds().length > 0)
       throw new ViolinError(
@@ -174,32 +198,46 @@ export class KeptFiles {
       await store.inTurn(id, () => this.#discard(id, records.view.violins.get(id.violin)))
   }
 
+  /** Moves a volume to the trash, or deletes it. Throws ViolinError `refused` while a machine uses it. */
+  removeVolume(id: KeptId, keeps: boolean): Promise<void> {
+    const { store, isUnused } = this.#parts
+    return store.inTurn(id, async () => {
+      if (!(await isUnused(id))) throw new ViolinError('refused', 'a machine still uses it', 'try again')
+      if (!keeps) await store.removeFiles(id)
+      await this.#discard(id, undefined)
+    })
+  }
+
   async formatOf(entity: SpecEntity): Promise<FilesFormat> {
-    const { driver, users, image } = entity
+    const { driver, users, image, volumes } = entity
     return {
       driver,
       users: users === true,
-      disk: (await this.#parts.hasDiskImage(entity)) ? image.hash : null
+      disk: (await this.#parts.hasDiskImage(entity)) ? image.hash : null,
+      ...(volumes && { volumes: volumes.map(({ path }) => path) })
     }
   }
 
-  /** Gives files from the trash to a stopped machine whose record expects new ones on this host. Throws ViolinError. */
-  async restore(item: TrashItem & { kind: 'kept' }, violin: ViolinId, name: string): Promise<void> {
+  /** Gives files from the trash to stopped machines whose record expects new ones on this host. Throws ViolinError. */
+  async restore(item: TrashItem, violin: ViolinId, name: string): Promise<void> {
     const { self, records } = this.#parts
-    const entity = findByName(records.view.violins.get(violin)?.spec?.entities ?? [], name)
-    if (entity?.keptSince === undefined || entity.keptOn !== self || entity.stopped !== true)
+    const [kept] = findKept(
+      records.view.violins.get(violin)?.spec,
+      item.kind === 'volume' ? volumeKey(name) : name
+    )
+    if (kept?.machine.keptOn !== self || kept.machine.stopped !== true)
       throw new ViolinError('refused', `${name} has changed meanwhile`, 'try again')
-    await this.#takeFromTrash(item, { violin, entity: name, since: entity.keptSince }, entity)
+    await this.#takeFromTrash(item, idOf(violin, kept), kept.machine)
   }
 
   #takeFromTrash(item: TrashItem, id: KeptId, entity: SpecEntity): Promise<void> {
     const { store, trash } = this.#parts
     return store.inTurn(id, async () => {
-      if (store.has(id)) throw new ViolinError('refused', `${id.entity} already has files`, 'try again')
+      if (store.has(id)) throw new ViolinError('refused', `${entity.name} already has files`, 'try again')
       // The note comes first: files without one would be deleted after a power cut.
       await store.removeFiles(id)
-      await store.setNote(id, { kind: 'here' })
-      this.#noteMachine(id, entity)
+      await store.setNote(id, { kind: 'here' }, this.#labelOf(id))
+      this.#machines.set(keyOf(id), entity)
       await trash.restore(item, store.entryOf(id))
     })
   }
@@ -207,7 +245,7 @@ export class KeptFiles {
   /** Takes back the files that a merge of records has displaced, for a host of their machine. Returns whether it did. */
   async #reclaim(id: KeptId, host: HostId): Promise<boolean> {
     const { store, trash } = this.#parts
-    const entity = this.#machineOf(id)
+    const entity = this.#keptOf(id)?.machine
     if (entity === undefined || !entity.hosts.includes(host)) return false
     const newer = store
       .all()
@@ -232,21 +270,60 @@ export class KeptFiles {
     return false
   }
 
-  /** Returns the machine whose record names these files. */
-  #machineOf({ violin, entity, since }: KeptId): SpecEntity | undefined {
-    const machine = findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], entity)
-    return machine?.keptSince === since ? machine : undefined
+  /** Returns these files as the record names them, for their first machine. */
+  #keptOf({ violin, entity, since }: KeptId): Kept | undefined {
+    return findKept(this.#parts.records.view.violins.get(violin)?.spec, entity).find(
+      (one) => one.since === since
+    )
   }
 
-  /** Returns the id of these files under the new name of their machine. */
-  #heirOf({ violin, entity, since }: KeptId): KeptId | undefined {
-    const { entities = [] } = this.#parts.records.view.violins.get(violin)?.spec ?? {}
+  /** Returns the id of these files under the new name of their machine, or in the next VIOLIN of their volume. */
+  #heirOf(id: KeptId): KeptId | undefined {
+    const { records, store } = this.#parts
+    const { violin, entity, since } = id
+    const volume = volumeNameOf(entity)
+    if (volume !== null) {
+      const { origin } = store.labelOf(id) ?? {}
+      const heir = origin && heirOf(records.view, volume, id, origin)
+      return heir && { ...heir, entity }
+    }
+    const { entities = [] } = records.view.violins.get(violin)?.spec ?? {}
     const heir = entities.find((one) => inherits(one, entity, since))
     return heir?.keptSince === undefined ? undefined : { violin, entity: heir.name, since: heir.keptSince }
   }
 
-  #noteMachine(id: KeptId, machine: SpecEntity | undefined = this.#machineOf(id)): void {
-    if (machine !== undefined) this.#machines.set(keyOf(id), machine)
+  /** Gives each heir of a volume the user ids of the former VIOLIN. With other ids, the volume must be copied. */
+  #passOnUsers(): void {
+    const { store, slices } = this.#parts
+    for (const id of store.all()) {
+      const heir = volumeNameOf(id.entity) === null ? undefined : this.#heirOf(id)
+      if (heir !== undefined) slices.openKeptFolder(heir.violin, id.violin)
+    }
+  }
+
+  /** Returns undefined unless the record names these files as a volume. */
+  #labelOf(id: KeptId): VolumeLabel | undefined {
+    const { volume } = this.#keptOf(id) ?? {}
+    if (volume === undefined) return undefined
+    const { format, scope } = volume
+    // The label must not change with each version.
+    const origin = { ...originOf(id.violin, this.#parts.records.view.violins.get(id.violin)), version: 0 }
+    return { format, ...(scope && { scope }), origin }
+  }
+
+  /** Notes what the record says of these files, for the time when it no longer names them. */
+  #noteMachine(id: KeptId): void {
+    const { store, log } = this.#parts
+    const kept = this.#keptOf(id)
+    if (kept !== undefined) this.#machines.set(keyOf(id), kept.machine)
+    const label = this.#labelOf(id)
+    if (label === undefined || isDeepEqual(label, store.labelOf(id))) return
+    store
+      .inTurn(id, async () => {
+        if (this.#isStored(id) && !isDeepEqual(label, store.labelOf(id)))
+          await store.setNote(id, store.noteOf(id), label)
+      })
+      .catch((error: unknown) => log.warn('volume not labelled', { ...id, reason: errorData(error).message }))
   }
 
   #isStored(id: KeptId): boolean {
@@ -256,10 +333,15 @@ export class KeptFiles {
   #isNeeded(id: KeptId): boolean {
     const { records } = this.#parts
     const violin = records.view.violins.get(id.violin)
+    if (volumeNameOf(id.entity) !== null && this.#isStored(id) && this.#keptOf(id) === undefined) {
+      const isReplaced = findKept(violin?.spec, id.entity).some(({ volume }) => volume?.replaces === id.since)
+      if (isReplaced || this.#heirOf(id) !== undefined) return false
+      if (this.#parts.store.labelOf(id)?.scope === undefined) return true
+    }
     // A record that is missing or outdated here may return.
     if (violin === undefined) return this.#isStored(id) || records.missingRecordGraceMs(id.violin) > 0
     if (violin.spec === null) return false
-    return violin.version < id.since || this.#machineOf(id) !== undefined
+    return violin.version < id.since || this.#keptOf(id) !== undefined
   }
 
   #removalOf(id: KeptId): Promise<void> {
@@ -270,13 +352,15 @@ export class KeptFiles {
     const { store, records, isUnused, log } = this.#parts
     // This host may forget the record while the machine stops.
     const violin = records.view.violins.get(id.violin)
-    const isNamed = (): boolean => this.#machineOf(id) !== undefined
+    const isNamed = (): boolean => this.#keptOf(id) !== undefined
     try {
       while (!(await isUnused(id)) && !isNamed()) await sleep(unusedCheckMs, undefined, { ref: false })
       await store.inTurn(id, async () => {
         if (isNamed()) return
         const heir = this.#heirOf(id)
         if (heir !== undefined) await store.rename(id, heir)
+        // The heir of a volume can be deleted again meanwhile.
+        else if (volumeNameOf(id.entity) !== null && this.#isNeeded(id)) return
         await this.#discard(id, violin)
       })
     } catch (error: unknown) {
@@ -291,25 +375,37 @@ export class KeptFiles {
   /** Must be called in turn. Received files can be the only ones, if their sender has released them. */
   async #discard(id: KeptId, violin: ViolinView | undefined, since: number = id.since): Promise<void> {
     const { store, trash } = this.#parts
-    const machine = this.#machines.get(keyOf(id))
-    if (store.has(id) || store.has(id, 'received'))
-      await trash.put(store.entryOf(id), originOf(id.violin, violin), {
-        kind: 'kept',
-        name: id.entity,
-        since,
-        ...(machine && { format: await this.formatOf(machine) })
-      })
+    if (store.has(id) || store.has(id, 'received')) {
+      const origin =
+        (violin === undefined ? store.labelOf(id)?.origin : undefined) ?? originOf(id.violin, violin)
+      await trash.put(store.entryOf(id), origin, await this.#contentOf(id, since))
+    }
     await store.remove(id)
     this.#machines.delete(keyOf(id))
     this.#duplicates.forget(id)
   }
 
-  async #attempt(violin: ViolinView, entity: SpecEntity, id: KeptId, attempts: Attempts): Promise<void> {
+  async #contentOf(id: KeptId, since: number): Promise<TrashContent> {
+    const volume = volumeNameOf(id.entity)
+    const label = this.#parts.store.labelOf(id)
+    if (volume !== null) return { kind: 'volume', name: volume, ...(label && { format: label.format }) }
+    const machine = this.#machines.get(keyOf(id))
+    return {
+      kind: 'kept',
+      name: id.entity,
+      since,
+      ...(machine && { format: await this.formatOf(machine) }),
+      ...(machine?.keptUntilChange && { isScratch: true })
+    }
+  }
+
+  async #attempt(violin: ViolinView, kept: Kept, attempts: Attempts): Promise<void> {
     const { onChange } = this.#parts
+    const id = idOf(violin.id, kept)
     attempts.phase = 'working'
     const { transfers } = attempts
     try {
-      await this.#obtain(violin, entity, id, attempts)
+      await this.#obtain(violin, kept, id, attempts)
       this.#attempts.delete(keyOf(id))
     } catch (error: unknown) {
       const { message, remedy } = errorData(error)
@@ -324,43 +420,47 @@ export class KeptFiles {
     onChange()
   }
 
-  async #obtain(violin: ViolinView, entity: SpecEntity, id: KeptId, attempts: Attempts): Promise<void> {
+  async #obtain(violin: ViolinView, kept: Kept, id: KeptId, attempts: Attempts): Promise<void> {
+    const { machine: entity, volume } = kept
     const { self, store, handover, losses, nameOf, hasLeft, onChange } = this.#parts
     const expected = store.noteOf(id).kind === 'here' ? self : expectedKeeper(entity, violin.runs)
-    const place = locateKeptFiles(await this.#askHosts(id, entity, expected), expected, hasLeft)
+    const place = locateKeptFiles(await this.#askHosts(id, kept, expected), expected, hasLeft)
     if (store.has(id)) return
+    const reset =
+      volume === undefined || volume.scope === 'machine'
+        ? `reset ${violin.name}/${entity.name}`
+        : `down ${violin.name} --volumes`
     if (place.kind === 'wait')
       throw new ViolinError(
         'timeout',
         `its files are on ${nameOf(place.host)}, which does not answer`,
-        `start that host, or give the files up: violin reset ${violin.name}/${entity.name}`
+        `start that host, or give the files up: violin ${reset}`
       )
     // The next attempt finds them.
-    if (place.kind === 'create' && (await this.#reclaimOnAny(violin, entity, id))) return
+    if (place.kind === 'create' && volume === undefined && (await this.#reclaimOnAny(violin, entity, id)))
+      return
     const { limitMiB } = this
     await this.#assertFits(id, place.kind === 'fetch' ? place.bytes : 0)
+    const label = this.#labelOf(id)
+    if (label !== undefined) await store.inTurn(id, () => store.setNote(id, store.noteOf(id), label))
     if (place.kind === 'create') {
       // The records of a revoked host are gone.
       const last = losses.abandonedBy(violin.id, entity)
       const lostOn = place.lostOn ?? (last !== null && hasLeft(last) ? last : null)
       if (lostOn !== null) losses.expect(violin.id, entity.name, `on ${nameOf(lostOn)}`)
+      const note = { kind: 'here', claim: attempts.claim } as const
       return store.inTurn(id, () =>
-        store.add(id, (entry) => createEntry(entry, keptKindOf(entity), limitMiB), {
-          kind: 'here',
-          claim: attempts.claim
-        })
+        store.add(id, (entry) => createEntry(entry, keptKindOf(kept), limitMiB), note)
       )
     }
     attempts.reason = `fetches its files from ${nameOf(place.from)}`
     attempts.transfers++
     this.#duplicates.clear(id, attempts.claim)
     onChange()
-    await handover
-      .fetch(place.from, id, entity, maxCopyFactor * limitMiB * 2 ** 20)
-      .catch((error: unknown) => {
-        const message = `cannot fetch its files from ${nameOf(place.from)}: ${errorData(error).message}`
-        throw new ViolinError('refused', message, 'it is retried')
-      })
+    await handover.fetch(place.from, id, kept, maxCopyFactor * limitMiB * 2 ** 20).catch((error: unknown) => {
+      const message = `cannot fetch its files from ${nameOf(place.from)}: ${errorData(error).message}`
+      throw new ViolinError('refused', message, 'it is retried')
+    })
   }
 
   /**
@@ -369,7 +469,7 @@ export class KeptFiles {
    */
   async #askHosts(
     id: KeptId,
-    { hosts: listed, keptAs }: SpecEntity,
+    kept: Kept,
     expected: HostId | undefined
   ): Promise<Map<HostId, KeptState | null>> {
     const { self, records, handover, connect, isConnected } = this.#parts
@@ -377,13 +477,15 @@ export class KeptFiles {
     const hosts = new Set([
       self,
       ...(expected === undefined ? [] : [expected]),
-      ...listed.filter(isConnected)
+      // Another machine can have taken a volume from the expected host.
+      ...(kept.volume?.keptOn === undefined ? [] : [kept.volume.keptOn]),
+      ...kept.machine.hosts.filter(isConnected)
     ])
     for (const host of hosts) {
       const ask = async (): Promise<KeptState> => {
         await connect(host)
         // Without the record, that host knows the files only by a former name.
-        if (keptAs !== undefined) await records.sync.run(host, [id.violin], AbortSignal.timeout(askTimeoutMs))
+        if (hasFormerName(kept)) await records.sync.run(host, [id.violin], AbortSignal.timeout(askTimeoutMs))
         return handover.stateOn(host, id)
       }
       const state = host === self ? await handover.ownState(id) : await ask().catch(() => null)
@@ -412,4 +514,8 @@ export class KeptFiles {
         'free some space there'
       )
   }
+}
+
+function hasFormerName({ machine, volume }: Kept): boolean {
+  return (machine.keptAs ?? volume?.from) !== undefined
 }

@@ -1,14 +1,16 @@
 /**
- * Creates, copies and removes the files of a machine with `keep:`. A `netns` machine has a folder, and a virtual machine a
+ * Creates, copies and removes volumes and kept roots. A `netns` machine has a folder, and a virtual machine a
  * sparse disk, whose content only its own jail interprets. Both are copied in a jail that contains nothing else.
  */
 import { chown, lstat, mkdir, open, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { ViolinError } from '#core/base/errors.ts'
+import { codeOf, ViolinError } from '#core/base/errors.ts'
 import { driverTraits } from '#core/spec/drivers.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
+import type { Kept } from '#core/files/kept-files.ts'
+import type { VolumeFormat } from '#core/spec/volumes.ts'
 import { receiveTree, senderOf, startInFolder } from '#process/copy/program.ts'
-import { type CopySteps, copyTree } from '#process/copy/rounds.ts'
+import { atRest, type CopySteps, copyTree } from '#process/copy/rounds.ts'
+import { runInFolder } from '#process/folder-jail.ts'
 import { renameDurably, syncFileSystem, syncPath } from '#process/durable.ts'
 import { idsProblem } from '#process/ids/subordinate-ids.ts'
 import { formatDisk } from '#process/ext4.ts'
@@ -32,23 +34,26 @@ export interface KeptFormat {
 }
 
 /** A layer belongs to a `netns` machine. Any other folder is copied whole. */
-export type KeptKind = 'disk' | 'folder' | 'layer' | 'layer with owners'
+export type KeptKind = VolumeFormat | 'layer' | 'layer with owners'
 
-export function keptKindOf({ driver, users }: Pick<SpecEntity, 'driver' | 'users'>): KeptKind {
+export function keptKindOf({ machine: { driver, users }, volume }: Kept): KeptKind {
+  if (volume !== undefined) return volume.format
   if (!driverTraits[driver].sharesHostKernel) return 'disk'
   return users === true ? 'layer with owners' : 'layer'
 }
 
 export function treeFormat(kind: KeptKind): KeptFormat {
+  const hasOwners = kind === 'layer with owners' || kind === 'folder with owners'
+  const isFolder = kind === 'folder' || kind === 'folder with owners'
   return {
     async *pack(entry, steps) {
-      if (kind === 'layer with owners') await assertKeepsOwners(entry)
+      if (hasOwners) await assertKeepsOwners(entry)
       // `work` belongs to the mounted overlay.
-      const skipped = kind === 'folder' ? [] : ['/work']
+      const skipped = isFolder ? [] : ['/work']
       yield* copyTree(senderOf(startInFolder(entry.folder, ['send', `./${entry.name}`, ...skipped])), steps)
     },
     async unpack(entry, input, onStored) {
-      if (kind === 'layer with owners') await assertKeepsOwners(entry)
+      if (hasOwners) await assertKeepsOwners(entry)
       const staging = await makeStaging(entry)
       const syncs: Promise<void>[] = []
       await receiveTree(startInFolder(staging, ['receive', 'tree']), input, () => {
@@ -72,6 +77,46 @@ export async function createEntry(entry: KeptEntry, kind: KeptKind, sizeMiB: num
   const path = kind === 'disk' ? await makeDisk(entry, sizeMiB) : await makeStaging(entry)
   await syncPath(path)
   await renameDurably(path, join(entry.folder, entry.name))
+}
+
+/**
+ * Renames an entry. Copies it to another file system, and to a slice with other ids, which translates its owners. `beforeCopy`
+ * can make room.
+ */
+export async function moveEntry(
+  from: KeptEntry,
+  to: KeptEntry,
+  kind: KeptKind,
+  beforeCopy?: () => Promise<void>
+): Promise<void> {
+  const hasSameIds = (await stat(from.folder)).uid === (await stat(to.folder)).uid
+  if (hasSameIds && (await renameEntry(from, to))) return
+  await beforeCopy?.()
+  const format = treeFormat(kind)
+  await removeEntry(to)
+  await format.unpack(to, format.pack(from, atRest))
+  await removeContent(from)
+}
+
+/** Returns false if the entries are on different file systems. */
+async function renameEntry(from: KeptEntry, to: KeptEntry): Promise<boolean> {
+  const rename = (): Promise<void> => renameDurably(join(from.folder, from.name), join(to.folder, to.name))
+  try {
+    await rename()
+  } catch (error: unknown) {
+    if (codeOf(error) === 'EXDEV') return false
+    if (codeOf(error) !== 'EACCES') throw error
+    // An ordinary user can move only a folder that it may write, and a guest may have changed its mode.
+    await runInFolder(from.folder, ['chmod', 'a+w', `./${from.name}`])
+    await rename()
+  }
+  return true
+}
+
+/** A machine can still run. By the mode, the removal of a shared folder does not reach the folder of its lab (client/lab-folder). */
+export async function removeContent({ folder, name }: KeptEntry): Promise<void> {
+  await runInFolder(folder, ['chmod', '0', `./${name}`]).catch(() => undefined)
+  await removeGuestFiles(join(folder, name))
 }
 
 /** Removes an entry if it exists, and what an interrupted write of it has left. */

@@ -1,5 +1,5 @@
 /**
- * Hands the files of a machine with `keep:` from one host to the next, so that exactly one of them may start it:
+ * Hands a volume or a kept root from one host to the next, so that exactly one of them may start its machines:
  *
  * 1. The former host copies the files, and stops the machine for the last round.
  *    The new host stores them as `received`.
@@ -12,11 +12,10 @@ import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
-import { holdTimeoutMs, type KeptState } from '#core/files/kept-files.ts'
+import { findKept, holdTimeoutMs, type Kept, type KeptState } from '#core/files/kept-files.ts'
+import { generationOf } from '#core/run/claims.ts'
 import { runsOlderRelease } from '#core/spec/releases.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
 import { firstLine } from '../local/first-line.ts'
@@ -45,6 +44,8 @@ const releaseQuestion = z.strictObject({ ...idFields, transfer: transferId })
 const filesRequest = z.object({
   ...idFields,
   transfer: transferId,
+  /** For a volume: the machine whose claim the request has. */
+  machine: z.string().max(128).exactOptional(),
   claim: z.int().min(0),
   isTree: z.literal(true)
 })
@@ -118,16 +119,18 @@ export class KeptHandover {
   }
 
   /** Takes the files over from a host, for a machine that this host has claimed. Throws ViolinError. */
-  async fetch(from: HostId, id: KeptId, entity: SpecEntity, maxBytes: number): Promise<void> {
+  async fetch(from: HostId, id: KeptId, kept: Kept, maxBytes: number): Promise<void> {
     const { mesh, store, records, claimOf } = this.#parts
     // An older host would stop the machine, and then send another format.
     if (records.isOlderHost(from))
       throw new ViolinError('refused', `that host ${runsOlderRelease}`, 'see `violin upgrade --check`')
-    assertCanFetch(this.#parts, id.violin, entity, from)
+    assertCanFetch(this.#parts, id.violin, kept.machine, from)
     // That host checks the request against the record.
     await records.sync.run(from, [id.violin], AbortSignal.timeout(answerTimeoutMs))
     const transfer = randomBytes(8).toString('hex')
-    const request = { ...id, transfer, claim: claimOf(id.violin, id.entity), isTree: true }
+    const { name } = kept.machine
+    const claim = claimOf(id.violin, name)
+    const request = { ...id, transfer, ...(kept.volume && { machine: name }), claim, isTree: true }
     await store.inTurn(id, async () => {
       const stream = await openMachineStream(mesh, from, filesProtocol, request)
       try {
@@ -135,7 +138,7 @@ export class KeptHandover {
         await store.add(
           id,
           (entry) =>
-            treeFormat(keptKindOf(entity)).unpack(entry, sessionOutput(stream, maxBytes), () =>
+            treeFormat(keptKindOf(kept)).unpack(entry, sessionOutput(stream, maxBytes), () =>
               stream.write('\n')
             ),
           note
@@ -165,16 +168,19 @@ export class KeptHandover {
   }
 
   async #send(request: z.infer<typeof filesRequest>, stream: Duplex, to: HostId): Promise<void> {
-    const { transfer, claim, isTree: _, ...id } = request
+    const { transfer, claim, machine = request.entity, isTree: _, ...id } = request
     const { store, claimOf, isUnused, onChange, sentFiles } = this.#parts
-    const entity = this.#assertMayRun(id, to)
-    assertCanSend(this.#parts, id.violin, entity, to)
+    const kept = this.#assertMayRun(id, machine, to)
+    assertCanSend(this.#parts, id.violin, kept.machine, to)
     const hold = { to, transfer }
     const assertMoves = (): void => {
-      if (!store.has(id) || claim <= claimOf(id.violin, id.entity))
+      if (!store.has(id) || claim <= claimOf(id.violin, machine))
+        throw new ViolinError('refused', `${machine} does not move from there to this host`, 'it is retried')
+      const user = this.#stayingUser(id, machine)
+      if (user !== undefined)
         throw new ViolinError(
           'refused',
-          `${id.entity} does not move from there to this host`,
+          `${user} uses the volume there, so move both to one host with violin migrate`,
           'it is retried'
         )
     }
@@ -192,8 +198,8 @@ export class KeptHandover {
     }
     try {
       assertMoves()
-      const copy = treeFormat(keptKindOf(entity)).pack(store.entryOf(id), { stored, freeze })
-      await sendOutput(stream, copy, sentFiles.begin(id.violin, id.entity))
+      const copy = treeFormat(keptKindOf(kept)).pack(store.entryOf(id), { stored, freeze })
+      await sendOutput(stream, copy, sentFiles.begin(id.violin, machine))
       setTimeout(() => this.#endHold(id, hold), holdTimeoutMs).unref()
     } catch (error: unknown) {
       this.#endHold(id, hold)
@@ -229,9 +235,21 @@ export class KeptHandover {
     })
   }
 
-  #assertMayRun({ violin, entity: name, since }: KeptId, host: HostId): SpecEntity {
-    const entity = findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], name)
-    if (entity?.keptSince === since && entity.hosts.includes(host)) return entity
+  /** Returns another machine that uses a volume here, and does not move. A move begins a new generation, but a drain does not. */
+  #stayingUser({ violin, entity: key }: KeptId, except: string): string | undefined {
+    const { self, records, claimOf } = this.#parts
+    if (records.view.members.get(self)?.body.draining === true) return undefined
+    const users = findKept(records.view.violins.get(violin)?.spec, key).map(({ machine }) => machine)
+    return users.find(({ name, generation }) => {
+      const claim = claimOf(violin, name)
+      return name !== except && claim > 0 && generationOf(claim) === generation
+    })?.name
+  }
+
+  #assertMayRun({ violin, entity: key, since }: KeptId, name: string, host: HostId): Kept {
+    const uses = findKept(this.#parts.records.view.violins.get(violin)?.spec, key)
+    const kept = uses.find(({ machine }) => machine.name === name)
+    if (kept?.since === since && kept.machine.hosts.includes(host)) return kept
     throw new ViolinError('refused', `the record there does not list this host for ${name}`, 'it is retried')
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Stores the files of machines with `keep:` on this host, each with a note. The files count only while the note says so.
+ * Stores the volumes of this host and the roots of machines with `keep:`, each with a note. The files count only while the note says so.
  * Therefore a power cut during their creation, transfer or removal leaves no part of them in use.
  */
 import { lstatSync, readdirSync, readFileSync } from 'node:fs'
@@ -7,17 +7,22 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { Kept } from '#core/files/kept-files.ts'
+import type { TrashOrigin } from '#core/files/trash.ts'
 import { keptName } from '#core/spec/spec.ts'
-import { removeFile, renameDurably, replaceFile } from '#process/durable.ts'
+import { type SpecVolume, volumeFormats, volumeScopes } from '#core/spec/volumes.ts'
+import { removeFile, replaceFile } from '#process/durable.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 import type { Slices } from '../slices/slices.ts'
 import { storedViolins } from './last-runs.ts'
-import { type KeptEntry, removeEntry } from './kept-formats.ts'
+import { type KeptEntry, moveEntry, removeEntry } from './kept-formats.ts'
+import { trashOrigin } from './trash.ts'
 
-/** Identifies the files of a machine from their creation to a reset. */
+/** Identifies a root or a volume from its creation to a reset. */
 export interface KeptId {
   readonly violin: ViolinId
+  /** The key of the files (core/files/kept-files.ts). */
   readonly entity: string
   readonly since: number
 }
@@ -28,12 +33,33 @@ export type KeptNote =
   | { readonly kind: 'received'; readonly from: HostId; readonly transfer: string }
   | { readonly kind: 'moved'; readonly to: HostId; readonly transfer: string }
 
+/** What a host must know of a volume when the record of its VIOLIN is gone. */
+export interface VolumeLabel extends Pick<SpecVolume, 'format' | 'scope'> {
+  readonly origin: TrashOrigin
+}
+
+interface Entry {
+  readonly id: KeptId
+  readonly note: KeptNote
+  readonly label: VolumeLabel | undefined
+}
+
+export const volumeLabel: z.ZodType<VolumeLabel> = z.object({
+  format: z.enum(volumeFormats),
+  scope: z.enum(volumeScopes).exactOptional(),
+  origin: trashOrigin
+})
+
 export const hostIdText: z.ZodType<HostId> = z.string().max(128) as unknown as z.ZodType<HostId>
 const keptNote: z.ZodType<KeptNote> = z.union([
   z.object({ kind: z.enum(['none', 'here']), claim: z.int().exactOptional() }),
   z.object({ kind: z.literal('received'), from: hostIdText, transfer: z.string() }),
   z.object({ kind: z.literal('moved'), to: hostIdText, transfer: z.string() })
 ])
+
+export function idOf(violin: ViolinId, { key, since }: Kept): KeptId {
+  return { violin, entity: key, since }
+}
 
 export function keyOf({ violin, entity, since }: KeptId): string {
   return `${violin} ${keptName(entity, since)}`
@@ -42,7 +68,7 @@ export function keyOf({ violin, entity, since }: KeptId): string {
 export class KeptStore {
   readonly #folder: string
   readonly #slices: Slices
-  readonly #notes = new Map<string, { readonly id: KeptId; readonly note: KeptNote }>()
+  readonly #notes = new Map<string, Entry>()
   readonly #queue = new SerialQueue<string>()
 
   constructor(folder: string, slices: Slices) {
@@ -53,11 +79,11 @@ export class KeptStore {
         const [, entity, since] = /^(.+)\.(\d+)\.json$/.exec(name) ?? []
         if (entity === undefined) continue
         const id = { violin, entity, since: Number(since) }
+        const content = parseJsonBytes(readFileSync(this.#notePath(id)))
         // A damaged note must not cause the deletion of files.
-        const { data = { kind: 'here' } } = keptNote.safeParse(
-          parseJsonBytes(readFileSync(this.#notePath(id)))
-        )
-        this.#notes.set(keyOf(id), { id, note: data })
+        const { data: note = { kind: 'here' } } = keptNote.safeParse(content)
+        const label = z.object({ label: volumeLabel }).safeParse(content).data?.label
+        this.#notes.set(keyOf(id), { id, note, label })
       }
   }
 
@@ -67,6 +93,17 @@ export class KeptStore {
 
   noteOf(id: KeptId): KeptNote {
     return this.#notes.get(keyOf(id))?.note ?? { kind: 'none' }
+  }
+
+  /** Returns undefined for a root. */
+  labelOf(id: KeptId): VolumeLabel | undefined {
+    return this.#notes.get(keyOf(id))?.label
+  }
+
+  /** Returns a VIOLIN as its volumes describe it; undefined: it has none here. */
+  originOf(violin: ViolinId): TrashOrigin | undefined {
+    return this.#notes.values().find(({ id, label }) => id.violin === violin && label !== undefined)?.label
+      ?.origin
   }
 
   /** Returns whether the files exist, and belong to this host or were received. */
@@ -86,10 +123,14 @@ export class KeptStore {
     return this.#queue.runFor(keyOf(id), work)
   }
 
-  async setNote(id: KeptId, note: KeptNote): Promise<void> {
+  async setNote(
+    id: KeptId,
+    note: KeptNote,
+    label: VolumeLabel | undefined = this.labelOf(id)
+  ): Promise<void> {
     this.#slices.openKeptFolder(id.violin)
-    await replaceFile(this.#notePath(id), encodeJson(note), 0o600)
-    this.#notes.set(keyOf(id), { id, note })
+    await replaceFile(this.#notePath(id), encodeJson({ ...note, label }), 0o600)
+    this.#notes.set(keyOf(id), { id, note, label })
   }
 
   /** Writes files that this host does not have, and then their note. Leaves none of them if that fails. */
@@ -107,19 +148,19 @@ export class KeptStore {
   }
 
   /**
-   * Gives the files and their note to another id of the VIOLIN, unless that has had files of its own here. The caller then
+   * Gives the files and their note to another id, unless that has had files of its own here. The caller then
    * removes `id`. Until then, another call completes an interrupted one.
    */
   rename(id: KeptId, to: KeptId): Promise<void> {
     return this.inTurn(to, async () => {
       if (this.has(to) || this.has(to, 'received') || this.noteOf(to).kind === 'moved') return
       const note = this.noteOf(id)
-      const { folder, name } = this.entryOf(id)
       await this.removeFiles(to)
       // The claims of the new name begin again.
-      await this.setNote(to, 'claim' in note ? { ...note, claim: 0 } : note)
+      const label = this.labelOf(id)
+      await this.setNote(to, 'claim' in note ? { ...note, claim: 0 } : note, label)
       if (this.has(id) || this.has(id, 'received'))
-        await renameDurably(join(folder, name), join(folder, this.entryOf(to).name))
+        await moveEntry(this.entryOf(id), this.entryOf(to), label?.format ?? 'layer')
     })
   }
 

@@ -16,10 +16,11 @@ import { bindStoreName, sharedName } from '#slice/shared-name.ts'
 import { firstLine } from '../local/first-line.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
-import { keptKindOf, removeStaging, treeFormat } from './kept-formats.ts'
+import { removeStaging, treeFormat } from './kept-formats.ts'
 import type { MachineFiles, MachineFilesParts } from './machine-files.ts'
 import { openMachineStream, serveMachineStream, sessionOutput, withRoom } from './machine-streams.ts'
 import type { SharedFiles } from './shared-files.ts'
+import { isNamespace } from '#core/spec/drivers.ts'
 
 const protocol = 'moved-folder'
 const folderRequest = z.object({
@@ -97,7 +98,7 @@ export class MovedFolders {
   ): Promise<Finish | null> {
     const { mesh, slices, files, sharedFiles, keptFolder } = this.#parts
     const entry = { folder: keptFilesFolder(keptFolder, violin), name }
-    const isDisk = name === bindStoreName(entity) && keptKindOf(entity) === 'disk'
+    const isDisk = name === bindStoreName(entity) && !isNamespace(entity)
     const room = await files.roomFor(entity)
     await sharedFiles.settled(violin)
     slices.openKeptFolder(violin)

@@ -29,6 +29,8 @@ interface Parts {
   readonly self: HostId
   readonly records: { readonly view: Pick<MeshView, 'violins' | 'members'> }
   readonly budgetMiB: () => number | null
+  /** Returns the owner of a deleted VIOLIN that has left volumes. */
+  readonly ownerOfVolumes?: (violin: ViolinId) => HostId | undefined
 }
 
 /** Returns the usage of a host's folder without its daemon. All files then count for one owner. */
@@ -49,7 +51,8 @@ export class OwnerUsage {
   }
 
   ownerOf(violin: ViolinId): HostId {
-    return this.#parts.records.view.violins.get(violin)?.ownerHost ?? unknownOwner
+    const { records, ownerOfVolumes } = this.#parts
+    return records.view.violins.get(violin)?.ownerHost ?? ownerOfVolumes?.(violin) ?? unknownOwner
   }
 
   /** Returns the owner of an item in the trash. Only this host can use an item without keys. */

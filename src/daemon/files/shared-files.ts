@@ -15,6 +15,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { generationOf } from '#core/run/claims.ts'
 import { isLabFolder, unsyncedFolders } from '#core/run/shared-folders.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import { volumesOf } from '#core/spec/volumes.ts'
 import { awaitedHostReason, sharedLossNotice } from '#core/status/reasons.ts'
 import type { TrashOrigin } from '#core/files/trash.ts'
 import { runInFolder } from '#process/folder-jail.ts'
@@ -22,6 +23,7 @@ import {
   bindStoreName,
   retiredName,
   sharedName,
+  sharedNameOf,
   sharedNamePattern,
   unwrittenFraction
 } from '#slice/shared-name.ts'
@@ -31,8 +33,8 @@ import type { HostParts } from '../peers/host-parts.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 import { LastRuns, storedViolins } from './last-runs.ts'
 import { hostIdText, type KeptStore } from './kept-store.ts'
-import { originOf, removeContent, type Trash } from './trash.ts'
-import { removeStaging } from './kept-formats.ts'
+import { originOf, type Trash } from './trash.ts'
+import { removeContent, removeStaging } from './kept-formats.ts'
 import type { SliceRenewals } from './slice-renewals.ts'
 
 /** Prints nothing for a copy that no machine has written to: all of its entries still have the time that the slice gave them. */
@@ -396,6 +398,8 @@ export function usersOn(host: HostId, entities: readonly SpecEntity[]): SpecEnti
 /** Returns the names of the copies that a host keeps for these machines. */
 export function copiesNeededBy(users: readonly SpecEntity[], hasSlice: boolean): Set<string> {
   const needed = new Set(users.flatMap((user) => bindStoreName(user) ?? []))
+  for (const { sharedFolder } of users.flatMap(volumesOf))
+    if (sharedFolder !== undefined) needed.add(sharedNameOf(sharedFolder))
   for (const user of users)
     for (const folder of user.shared ?? [])
       if (hasSlice || keeps(user) || isLabFolder(folder)) needed.add(sharedName(folder))

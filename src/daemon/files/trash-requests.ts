@@ -136,7 +136,7 @@ export class TrashRequests {
     const { records, keptFiles, checkpoints } = this.#parts
     if (to === undefined || !ownsViolin(records.view, from, { id: to.violin, keys: [], hosts: [] }))
       throw new ViolinError('not-owner', 'only an owner can restore files into a VIOLIN', 'see `violin list`')
-    if (item.kind === 'kept') await keptFiles.restore(item, to.violin, to.name)
+    if (item.kind === 'kept' || item.kind === 'volume') await keptFiles.restore(item, to.violin, to.name)
     else if (item.kind === 'checkpoint') await checkpoints.restorePart(item, to.violin, to.name)
     else throw wrongKindError(item)
     return item
@@ -163,8 +163,12 @@ export class TrashRequests {
 
   #itemsOf(host: HostId, deleted: readonly TrashItem[] = []): TrashItem[] {
     const { self, records, trash } = this.#parts
-    return [...deleted, ...trash.all()].filter(
-      ({ violin }) => host === self || ownsViolin(records.view, host, violin)
+    const items = [...deleted, ...trash.all()]
+    if (host === self) return items
+    // The previous release would reject the whole list.
+    const knowsVolumes = records.hasCapability(host, 'thisRelease')
+    return items.filter(
+      ({ kind, violin }) => ownsViolin(records.view, host, violin) && (kind !== 'volume' || knowsVolumes)
     )
   }
 }

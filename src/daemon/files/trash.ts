@@ -11,7 +11,7 @@ import { chown, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import * as z from 'zod'
 import { SerialQueue } from '#core/async/serial-queue.ts'
-import { codeOf, errorData, ViolinError } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { grantedRole } from '#core/records/sharing/access.ts'
@@ -19,6 +19,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import {
   describeItem,
   expiryOf,
+  surplusRoots,
   type TrashContent,
   trashDays,
   type TrashItem,
@@ -33,16 +34,16 @@ import {
 } from '#core/files/disk-shares.ts'
 import { itemsToEvict, reservedItems } from '#core/files/trash-eviction.ts'
 import { type Checkpoint, operationIdPattern } from '#core/spec/spec.ts'
+import { volumeFormats } from '#core/spec/volumes.ts'
 import { hasAccepted } from '#core/records/sharing/consent.ts'
 import { reservedDiskMiB } from '#core/files/kept-files.ts'
-import { makeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
-import { atRest } from '#process/copy/rounds.ts'
-import { freeBytes, runInFolder } from '#process/folder-jail.ts'
-import { discardGuestFiles, measureGuestFiles, removeGuestFiles } from '#process/trees/guest-files.ts'
+import { makeFolder, removeFile, replaceFile } from '#process/durable.ts'
+import { freeBytes } from '#process/folder-jail.ts'
+import { discardGuestFiles, measureGuestFiles } from '#process/trees/guest-files.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
-import { type KeptEntry, removeEntry, treeFormat } from './kept-formats.ts'
+import { type KeptEntry, type KeptKind, moveEntry, removeContent } from './kept-formats.ts'
 import { type OwnerUsage, usageWithoutRecords } from './owner-usage.ts'
 
 /** Interval at which the free space is read while the trash has items. */
@@ -63,30 +64,38 @@ export const checkpointManifest = z.object({
   parts: z.array(z.object({ host: text, bytes: count, machines: z.array(text) }))
 }) as unknown as z.ZodType<Checkpoint>
 export const imageList: z.ZodType<string[]> = z.array(z.string().regex(hex256))
+export const trashOrigin = z.object({
+  id: z.string().regex(hex256),
+  name: text,
+  version: count,
+  keys: z.array(text),
+  hosts: z.array(text),
+  owner: text.exactOptional()
+}) as unknown as z.ZodType<TrashOrigin>
 const common = {
   id: trashId,
   name: text,
   at: time,
   bytes: count,
   isDeleted: z.literal(true).exactOptional(),
-  violin: z.object({
-    id: z.string().regex(hex256),
-    name: text,
-    version: count,
-    keys: z.array(text),
-    hosts: z.array(text),
-    owner: text.exactOptional()
-  })
+  violin: trashOrigin
 }
-const format = z.object({ driver: text, users: z.boolean(), disk: text.nullable() })
+const format = z.object({
+  driver: text,
+  users: z.boolean(),
+  disk: text.nullable(),
+  volumes: z.array(text).exactOptional()
+})
 export const trashItem = z.union([
   z.object({ ...common, kind: z.enum(['shared', 'edits', 'class']) }),
   z.object({
     ...common,
     kind: z.literal('kept'),
     since: count,
-    format: format.exactOptional()
+    format: format.exactOptional(),
+    isScratch: z.literal(true).exactOptional()
   }),
+  z.object({ ...common, kind: z.literal('volume'), format: z.enum(volumeFormats).exactOptional() }),
   z.object({
     ...common,
     kind: z.literal('checkpoint'),
@@ -296,20 +305,14 @@ export class Trash {
     await this.#sweeps.settled()
   }
 
-  /** Renames the files of an item. Copies them to another file system, and to a slice with other ids, which translates their owners. */
-  async #move(item: TrashItem, from: KeptEntry, to: KeptEntry): Promise<void> {
-    const { kind, bytes } = item
-    const hasSameIds = (await stat(from.folder)).uid === (await stat(to.folder)).uid
-    if (hasSameIds && (await renameEntry(from, to))) return
-    const minFreeMiB = await this.#makeRoomFor(this.#usage.ownerOfItem(item.violin), bytes)
-    if ((await freeBytes(to.folder)) < bytes + minFreeMiB * 2 ** 20)
-      throw new ViolinError('disk-full', 'its disk has no space for a copy', 'free some space there')
-    const layer = item.kind === 'kept' && item.format?.users === true ? 'layer with owners' : 'layer'
+  #move(item: TrashItem, from: KeptEntry, to: KeptEntry): Promise<void> {
+    const { bytes } = item
     const isDisk = !lstatSync(join(from.folder, from.name)).isDirectory()
-    const packing = treeFormat(isDisk ? 'disk' : kind === 'kept' ? layer : 'folder')
-    await removeEntry(to)
-    await packing.unpack(to, packing.pack(from, atRest))
-    await removeContent(from)
+    return moveEntry(from, to, isDisk ? 'disk' : folderKindOf(item), async () => {
+      const minFreeMiB = await this.#makeRoomFor(this.#usage.ownerOfItem(item.violin), bytes)
+      if ((await freeBytes(to.folder)) < bytes + minFreeMiB * 2 ** 20)
+        throw new ViolinError('disk-full', 'its disk has no space for a copy', 'free some space there')
+    })
   }
 
   #beginChange(violin: ViolinId): Disposable {
@@ -326,6 +329,8 @@ export class Trash {
     for (const item of this.all().filter(({ id }) => !this.#inUse.has(id)))
       if (expiryOf(item) <= Date.now() && !this.#parts.records.clockIsWrong)
         await this.delete(item, `${trashDays} days have passed`)
+    for (const item of surplusRoots(this.all()).filter(({ id }) => !this.#inUse.has(id)))
+      await this.delete(item, 'its machine has newer roots in the trash')
     while (this.#items.size > 0) {
       const { items, disk, isExact } = await this.onDisk(bytes)
       // The next sweep decides, unless a write waits for this one, or the daemon itself lacks space.
@@ -381,23 +386,8 @@ export class Trash {
   }
 }
 
-/** Returns false if the entries are on different file systems. */
-async function renameEntry(from: KeptEntry, to: KeptEntry): Promise<boolean> {
-  const rename = (): Promise<void> => renameDurably(join(from.folder, from.name), join(to.folder, to.name))
-  try {
-    await rename()
-  } catch (error: unknown) {
-    if (codeOf(error) === 'EXDEV') return false
-    if (codeOf(error) !== 'EACCES') throw error
-    // An ordinary user can move only a folder that it may write, and a guest may have changed its mode.
-    await runInFolder(from.folder, ['chmod', 'a+w', `./${from.name}`])
-    await rename()
-  }
-  return true
-}
-
-/** A machine can still run. By the mode, the removal of a shared folder does not reach the folder of its lab (client/lab-folder). */
-export async function removeContent({ folder, name }: KeptEntry): Promise<void> {
-  await runInFolder(folder, ['chmod', '0', `./${name}`]).catch(() => undefined)
-  await removeGuestFiles(join(folder, name))
+function folderKindOf(item: TrashItem): KeptKind {
+  if (item.kind === 'volume') return item.format ?? 'folder'
+  if (item.kind !== 'kept') return 'folder'
+  return item.format?.users === true ? 'layer with owners' : 'layer'
 }

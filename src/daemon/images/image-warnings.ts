@@ -45,3 +45,16 @@ export function programsOf(
   }
   return programs
 }
+
+/** Returns the paths that the image of each machine with `keep: until-change` declares as volumes. */
+export function declaredVolumes(
+  store: ImageStore,
+  entities: readonly TopologyEntity[],
+  images: ReadonlyMap<string, ImageHash>
+): Map<string, readonly string[]> {
+  const declared = new Map<string, readonly string[]>()
+  for (const { name, keep, image, imageHash: hash = images.get(image) } of entities)
+    if (keep === 'until-change' && hash !== undefined && store.has(hash))
+      declared.set(name, readProgram(store.folderOf(hash))?.volumes ?? [])
+  return declared
+}

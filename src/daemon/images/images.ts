@@ -23,7 +23,7 @@ import { ImageLookup } from './image-lookup.ts'
 import { ImageOwners } from './image-owners.ts'
 import { LatestProgress, progressText, shortHash, sizeText } from './image-progress.ts'
 import { ImagePulls } from './image-pulls.ts'
-import { imageWarnings, programsOf } from './image-warnings.ts'
+import { declaredVolumes, imageWarnings, programsOf } from './image-warnings.ts'
 import { QemuKernel } from './qemu-kernel.ts'
 import { TopologyFiles } from './topology-files.ts'
 import { type WantedImage, WantedImages } from './wanted-images.ts'
@@ -161,6 +161,13 @@ export class Images {
   /** As {@link programsOf}. */
   programsOf(entities: readonly TopologyEntity[], images: ReadonlyMap<string, ImageHash>): Programs {
     return programsOf(this.#store, entities, images)
+  }
+
+  volumesOf(
+    entities: readonly TopologyEntity[],
+    images: ReadonlyMap<string, ImageHash>
+  ): Map<string, readonly string[]> {
+    return declaredVolumes(this.#store, entities, images)
   }
 
   async rows(): Promise<ImageRow[]> {

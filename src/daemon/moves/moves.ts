@@ -1,6 +1,6 @@
 /** Moves an entity, or the vSwitch of a vLAN, to another host. */
 import { withDiagnoses } from '#api/diagnoses.ts'
-import { entityOf, withMove, withoutSpares } from '#core/layout/edits.ts'
+import { entityOf, movingWith, withMove, withoutSpares } from '#core/layout/edits.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { canBeWire } from '#core/wires/wired-lans.ts'
 import { trustedCandidates } from '#core/access/policy.ts'
@@ -56,6 +56,13 @@ export interface MovesParts {
 
 type MoveRequest = Parameters<Service['move']>[0]
 
+interface SignedMove {
+  readonly target: { readonly id: HostId }
+  readonly formerHosts: readonly HostId[]
+  readonly startedAt: number
+  readonly deadline: AbortSignal
+}
+
 export class Moves {
   readonly #parts: MovesParts
 
@@ -66,7 +73,7 @@ export class Moves {
   /** Moves an entity; reports the progress until it runs on the new host and on no other. Throws ViolinError. */
   async *moveEntity(request: MoveRequest): AsyncGenerator<Progress, void, void> {
     const { violin: name, entity: entityName, to, timeoutMs } = request
-    const { records, peers, violins, changes, statuses } = this.#parts
+    const { records, peers, violins, changes } = this.#parts
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
     const before = violins.findOwned(name)
@@ -81,7 +88,7 @@ export class Moves {
     let formerHosts: readonly HostId[] = []
     const violin = await changes.change(name, async (spec, { runs }) => {
       const entity = entityOf(spec, entityName)
-      await this.#assertMovable(entity, target)
+      for (const machine of movingWith(spec, entityName)) await this.#assertMovable(machine, target)
       const source = hostWithFiles(runs, entity)
       const holder = members.find(({ id }) => id === source && peers.stateOf(id) !== 'dead')
       assertCanHandOver(entityName, holder)
@@ -97,6 +104,20 @@ export class Moves {
     yield* this.#warnOfSharedFolders(before, entityName, target.id)
     yield { kind: 'step', text: `version ${violin.version} is stored` }
     yield* changes.distribute(violin)
+    yield* this.#followMove(violin, request, { target, formerHosts, startedAt, deadline })
+  }
+
+  /** Reports the progress of a move that is signed. Throws ViolinError. */
+  async *#followMove(
+    violin: ViolinView,
+    { entity: entityName, timeoutMs }: MoveRequest,
+    { target, formerHosts, startedAt, deadline }: SignedMove
+  ): AsyncGenerator<Progress, void, void> {
+    const { peers, statuses } = this.#parts
+    const others = movingWith(violin.spec as Spec, entityName)
+      .slice(1)
+      .flatMap((one) => (one.stopped === true ? [] : one.name))
+    if (others.length > 0) yield { kind: 'step', text: `volumes take ${others.join(', ')} along` }
     const where = peers.nameOf(target.id)
     const moved = entityOf(violin.spec as Spec, entityName)
     if (moved.stopped === true) return yield* this.#reportStopped(violin.name, moved, target.id)
@@ -118,7 +139,8 @@ export class Moves {
         reported = reason
         yield { kind: 'warning', text: `${entityName}: ${where} ${reason}; it is retried` }
       }
-      if (latest.size < hosts.length || runningHosts(entityName, latest).join() !== target.id) continue
+      const hasArrived = (one: string): boolean => runningHosts(one, latest).join() === target.id
+      if (latest.size < hosts.length || ![entityName, ...others].every(hasArrived)) continue
       for (const warning of targetStatus?.warnings ?? [])
         yield { kind: 'warning', text: `${entityName}: ${warning}` }
       yield* this.#removeOlderSpares(violin, moved)

@@ -151,7 +151,13 @@ export class Loads {
     body: HostBody
   ): Pick<
     PlacementHost,
-    'drivers' | 'missingDrivers' | 'hasSubordinateIds' | 'sharesUsr' | 'isUnjailed' | 'jailRemedy'
+    | 'drivers'
+    | 'missingDrivers'
+    | 'hasSubordinateIds'
+    | 'sharesUsr'
+    | 'lacksMounts'
+    | 'isUnjailed'
+    | 'jailRemedy'
   > {
     if (body.host !== this.#host.identity.id)
       return {
@@ -159,6 +165,7 @@ export class Loads {
         missingDrivers: missingDriversOf(body),
         hasSubordinateIds: this.#records.hasCapability(body.host, 'subordinateIds'),
         sharesUsr: this.#records.hasCapability(body.host, 'sharedUsr'),
+        lacksMounts: !this.#records.hasCapability(body.host, 'thisRelease'),
         isUnjailed: this.#records.hasCapability(body.host, 'withoutJail')
       }
     const missingDrivers = this.#host.missingDrivers()

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { silentLog } from '#core/base/log.ts'
 import type { TrashContent } from '#core/files/trash.ts'
 import type { MeshView } from '#core/records/view.ts'
+import { volumeNameOf } from '#core/spec/volumes.ts'
 import { sharedNamePattern } from '#slice/shared-name.ts'
 import { namesIn, readManifest } from '../files/checkpoints/store.ts'
 import { storedViolins } from '../files/last-runs.ts'
@@ -42,6 +43,8 @@ export async function trashCloneFiles(dir: string, violins?: MeshView['violins']
 
 function contentOf(entry: string): TrashContent | null {
   if (sharedNamePattern.test(entry)) return { kind: 'shared', name: '(unknown)' }
-  const [, name, since] = /^([^.]+)\.(\d+)$/.exec(entry) ?? []
-  return name === undefined ? null : { kind: 'kept', name, since: Number(since) }
+  const [, name, since] = /^([^.].*)\.(\d+)$/.exec(entry) ?? []
+  if (name === undefined) return null
+  const volume = volumeNameOf(name)
+  return volume === null ? { kind: 'kept', name, since: Number(since) } : { kind: 'volume', name: volume }
 }

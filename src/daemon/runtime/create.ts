@@ -20,7 +20,14 @@ interface Needs extends HostParts<
 
 export interface Runtime extends Pick<
   Files,
-  'keptFiles' | 'checkpoints' | 'trash' | 'logs' | 'renewals' | 'trashForecast' | 'trashRequests'
+  | 'keptFiles'
+  | 'storedVolumes'
+  | 'checkpoints'
+  | 'trash'
+  | 'logs'
+  | 'renewals'
+  | 'trashForecast'
+  | 'trashRequests'
 > {
   readonly reconciler: Reconciler
   readonly sentFiles: SentFiles
@@ -87,6 +94,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     sentFiles: files.sentFiles,
     checkpointSteps: files.checkpointSteps,
     keptFiles: files.keptFiles,
+    storedVolumes: files.storedVolumes,
     checkpoints: files.checkpoints,
     trash: files.trash,
     logs: files.logs,

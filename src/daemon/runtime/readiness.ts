@@ -17,6 +17,10 @@ import type { Host } from '../peers/host.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { Claims } from './claims.ts'
 import type { RunningViolins } from './running-violins.ts'
+import { sentenceOf } from '#core/base/diagnosis.ts'
+import { renewalNeeded } from '#core/spec/releases.ts'
+import { hasMounts, lacksMounts } from '#core/spec/volumes.ts'
+import { isPreviousSlice } from '../peers/older-host.ts'
 
 const movesLater = 'it moves when the machines of its `after:` run'
 
@@ -155,6 +159,7 @@ export class Readiness {
       const canUse = image.hash === null || this.#parts.images.canUse(violin, image.hash)
       const reason =
         keptReason ??
+        this.#renewalProblem(violin, entity) ??
         imageReason ??
         this.#parts.images.qemuKernel.waitsFor(entity) ??
         this.#largeFilesProblem(violin, entity) ??
@@ -169,6 +174,13 @@ export class Readiness {
       return false
     })
     return { ...part, entities: ready }
+  }
+
+  /** The slice would start the machine without its mounts. */
+  #renewalProblem({ id, name }: ViolinView, entity: LocalPart['entities'][number]): string | null {
+    const { host, slices } = this.#parts
+    if (!hasMounts(entity) || !isPreviousSlice(slices.get(id))) return null
+    return sentenceOf(renewalNeeded(name, host.identity.name, lacksMounts))
   }
 
   #largeFilesProblem(violin: ViolinView, entity: LocalPart['entities'][number]): string | null {

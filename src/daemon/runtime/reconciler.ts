@@ -42,6 +42,9 @@ import { localJailRemedy } from '#process/confinement/jail-gap.ts'
 import type { Slice } from '../slices/slice.ts'
 import { notStarted, RunningViolins } from './running-violins.ts'
 import { StartFailures } from './start-failures.ts'
+import { keptOf } from '#core/files/kept-files.ts'
+import { keptName } from '#core/spec/spec.ts'
+import { volumeNameOf } from '#core/spec/volumes.ts'
 
 /** Delay after an entity's report, so that one reconciliation handles the reports of many entities. */
 const reportsDelayMs = 20
@@ -210,20 +213,22 @@ export class Reconciler {
   async isUnused({ violin, entity, since }: KeptId): Promise<boolean> {
     const isSettled = (): boolean =>
       this.#started && this.#configuring.get(violin)?.entities.some(usesThem) !== true
-    const usesThem = ({ name, keptSince }: LocalPart['entities'][number]): boolean =>
-      name === entity && keptSince === since
+    const usesThem = (machine: LocalPart['entities'][number]): boolean =>
+      keptOf(machine).some((kept) => kept.key === entity && kept.since === since)
     if (!isSettled()) return false
     if (this.#parts.slices.get(violin) === null) return true
     const { part = null } = this.violins.get(violin) ?? {}
     if (part === null || part.entities.some(usesThem)) return false
     const status = await this.#sharedStatus(violin)
-    const machine = findByName(status?.entities ?? [], entity)
-    // A machine that is about to boot has no run yet.
-    return (
-      status !== null &&
-      (machine === undefined ||
-        (machine.run === undefined ? machine.state !== 'booting' : machine.run.keptSince !== since))
-    )
+    const isVolume = volumeNameOf(entity) !== null
+    const mayUseThem = ({ name, state, run }: EntityStatus): boolean => {
+      // A machine that is about to boot has no run yet.
+      if (run === undefined) return state === 'booting' && (isVolume || name === entity)
+      return isVolume
+        ? run.volumes?.includes(keptName(entity, since)) === true
+        : name === entity && run.keptSince === since
+    }
+    return status !== null && !status.entities.some(mayUseThem)
   }
 
   /** Returns a status that is requested after this call. The calls for many machines share it, because it lists them all. */

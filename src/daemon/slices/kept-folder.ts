@@ -6,6 +6,7 @@
  *       ENTITY.SINCE.json       whether this host has the files (runtime/kept-store.ts)
  *       ids                     the subordinate ids of these files, if the daemon is not root
  *       files/ENTITY.SINCE      for the slice: a folder (`netns`) or a disk (`uml`, `qemu`)
+ *       files/_volume-NAME.SINCE  for the slice: a volume, with a note like that of a root
  *       files/_shared-DIGEST    for the slice: a folder of `shared:` (files/shared-files.ts)
  *       files/_binds-DIGEST     for the slice: a machine's bind store (slice/machines/binds/store.ts)
  */
@@ -42,9 +43,14 @@ export function keptFilesFolder(folder: string, violin: ViolinId): string {
 
 /**
  * Creates the folder for a slice unless it exists. Returns the user id of the slice; null: the daemon is not root.
- * `taken`: the ids of running slices.
+ * `taken`: the ids of running slices. `former`: a deleted VIOLIN of the same owner, whose user it gets if that is free.
  */
-export function openKeptFolder(folder: string, violin: ViolinId, taken: ReadonlySet<number>): number | null {
+export function openKeptFolder(
+  folder: string,
+  violin: ViolinId,
+  taken: ReadonlySet<number>,
+  former?: ViolinId
+): number | null {
   const files = keptFilesFolder(folder, violin)
   mkdirSync(files, { recursive: true, mode: 0o700 })
   // The folder of a machine is prepared beside `files`.
@@ -56,7 +62,9 @@ export function openKeptFolder(folder: string, violin: ViolinId, taken: Readonly
   const owners = readdirSync(folder).flatMap(
     (name) => statSync(keptFilesFolder(folder, name as ViolinId), { throwIfNoEntry: false })?.uid ?? []
   )
-  const user = allocateUser(new Set([...taken, ...owners]))
+  const formerUser = former && statSync(keptFilesFolder(folder, former)).uid
+  const isFree = formerUser !== undefined && isSliceUser(formerUser) && !taken.has(formerUser)
+  const user = isFree ? formerUser : allocateUser(new Set([...taken, ...owners]))
   // Files from a backup, an earlier release or a daemon of another user have other owners.
   const names = readdirSync(files).map((name) => `./${name}`)
   if (names.length > 0)

@@ -139,9 +139,9 @@ export class Slices {
     })
   }
 
-  /** Creates the folder for the kept files of a VIOLIN, even if its slice does not run. */
-  openKeptFolder(violin: ViolinId): void {
-    if (this.#options.kept !== undefined) openKeptFolder(this.#options.kept, violin, this.#users())
+  /** Creates the folder for the kept files of a VIOLIN, even if its slice does not run. It gets the user of `former` if that is free. */
+  openKeptFolder(violin: ViolinId, former?: ViolinId): void {
+    if (this.#options.kept !== undefined) openKeptFolder(this.#options.kept, violin, this.#users(), former)
   }
 
   /** Removes that folder if it is empty, and no slice uses it. */

@@ -1,6 +1,7 @@
 /** Creates the parts that carry out the changes of an owner, and that open sessions in machines. */
 import type { Service } from '#api/contract.ts'
 import type { TrashService } from '#api/trash.ts'
+import type { VolumeService } from '#api/volumes.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { Doors } from '../doors/doors.ts'
@@ -24,12 +25,13 @@ import { PathFaults } from './path-faults.ts'
 import { Sessions } from './sessions.ts'
 import { Topologies } from './topologies.ts'
 import { TrashCommands } from './trash-commands.ts'
+import { Volumes } from './volumes.ts'
 
 interface Needs
   extends
-    HostParts<'host' | 'records' | 'store' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog'>,
+    HostParts<'host' | 'records' | 'store' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog' | 'log'>,
     Pick<Status, 'violins' | 'statuses' | 'waiting' | 'pointers'>,
-    Pick<Files, 'keptFiles' | 'logs' | 'renewals' | 'trashForecast' | 'trashRequests'> {
+    Pick<Files, 'keptFiles' | 'storedVolumes' | 'logs' | 'renewals' | 'trashForecast' | 'trashRequests'> {
   readonly doors: Doors
   readonly images: Images
   readonly loads: Loads
@@ -56,7 +58,7 @@ export interface Editing {
   readonly trash: TrashCommands
   readonly dryRuns: DryRuns
   readonly sessions: Sessions
-  readonly api: Pick<Service, ViolinMethod | EntityMethod> & TrashService
+  readonly api: Pick<Service, ViolinMethod | EntityMethod> & TrashService & VolumeService
 }
 
 /** Creates the parts; `cleanup` closes them. */
@@ -66,7 +68,8 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
   const changes = new ViolinEditor(needs)
   cleanup.adopt(new OrderedStarts({ self, records, statuses, changes, eventLog }), (one) => one.close())
   const dryRuns = new DryRuns({ ...needs, server: new DryRunServer(needs) })
-  const topologies = new Topologies({ ...needs, dryRuns, roundTrips: new RoundTrips(mesh) }, changes)
+  const volumes = new Volumes({ ...needs, self })
+  const topologies = new Topologies({ ...needs, dryRuns, volumes, roundTrips: new RoundTrips(mesh) }, changes)
   const entityChanges = new EntityChanges({ ...needs, changes, dryRuns })
   const trash = new TrashCommands({ ...needs, self, changes, entityChanges, dryRuns })
   const jetways = new Jetways({ changes, statuses, peers })
@@ -78,8 +81,10 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
     plan: ({ topology, update }) => topologies.plan(topology, update),
     apply: ({ topology, wait: waits, timeoutMs, update }) =>
       trash.reporting(topology.name, topologies.apply(topology, waits, timeoutMs, update)),
-    delete: ({ name, timeoutMs, trash: keeps }) =>
-      trash.reporting(name, topologies.delete(name, timeoutMs), keeps),
+    delete: (request) => {
+      const { name, timeoutMs, trash: keeps } = request
+      return volumes.withDeletion(request, trash.reporting(name, topologies.delete(name, timeoutMs), keeps))
+    },
     topology: ({ name, withOwnLab = false }) => localTopology(violins, topologies, name, withOwnLab),
     show: ({ name, here = false, brief = false }) =>
       here || brief ? violins.show(name, brief ? 'brief' : 'prompt') : show(needs, name),
@@ -96,6 +101,8 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
     session: (request) =>
       'capture' in request ? capture(sessionParts, request) : session(sessionParts, request),
     logs: (request) => readLogs({ ...sessionParts, logs: needs.logs }, request),
+    volumes: (request) => volumes.list(request),
+    removeVolumes: (request) => volumes.remove(request),
     trash: (request) => trash.onAllHosts({ ...request, action: 'list' }),
     forecastTrash: (request) => trash.forecast(request),
     emptyTrash: (request) => trash.onAllHosts({ ...request, action: 'delete' }),

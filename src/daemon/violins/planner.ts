@@ -59,6 +59,7 @@ import { hostsToRenew } from './renew-slices.ts'
 import type { Violins } from '../status/violins.ts'
 import { lastResortWarnings, leftOutNotes, withChosenHosts } from '#core/layout/placement/unchosen-hosts.ts'
 import type { DistortedLinks } from '#core/wires/distorted-links.ts'
+import type { Volumes } from './volumes.ts'
 
 /**
  * Functions that throw ViolinError `refused` for a file that machines of a driver cannot receive. Null: they accept any
@@ -100,6 +101,7 @@ export interface PlannerParts extends HostParts<'host' | 'records' | 'peers' | '
   readonly violins: Violins
   readonly loads: Loads
   readonly dryRuns: DryRuns
+  readonly volumes: Volumes
   readonly roundTrips: RoundTrips
   readonly images: Images
   readonly doors: Pick<Doors, 'assertPortsFree' | 'choosePorts' | 'agreed' | 'deviceOf'>
@@ -222,6 +224,7 @@ export class Planner {
     const needs = await this.#parts.images.needsOf([...images, ...keptImages(inherited, formerSpec)])
     const { view, thread } = this.#parts.records
     const runs = (existing && view.runs.get(existing.id)) ?? new Map()
+    const volumes = await this.#parts.volumes.findIdle(topology, existing)
     const planned = await thread.runIf(isLarge(topology) || isLarge(formerSpec), 'planSpec', {
       topology: completeTopology,
       former: formerSpec,
@@ -232,6 +235,8 @@ export class Planner {
       images,
       needs,
       programs,
+      imageVolumes: this.#parts.images.volumesOf(topology.entities, images),
+      idleVolumes: volumes.idle,
       ...this.#stateOfHosts(formerSpec, runs, hosts)
     })
     const { placement, spec, loaded, changes } = planned
@@ -249,6 +254,7 @@ export class Planner {
     const distorted = await distortedInPlan(this.#parts, existing, spec, hosts, hostOf)
     const warnings = [
       ...unchosen,
+      ...volumes.warnings,
       ...nameWarnings(topology),
       ...this.#jailWarnings(existing, spec),
       ...olderHostWarnings(spec, hosts),

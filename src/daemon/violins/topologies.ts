@@ -33,7 +33,7 @@ import { endPinnedMoves, findCarryProblem } from './pinned-moves.ts'
 import { type Planned, Planner, type PlannerParts } from './planner.ts'
 import {
   describeRenewal,
-  findSliceWithoutLayers,
+  findOutdatedSlice,
   hostsToRenew,
   type RenewalParts,
   renewSlices
@@ -214,7 +214,7 @@ export class Topologies {
     }
   }
 
-  /** Renews the slices of the previous release before a change whose images they could not start, or whose files they would lose. */
+  /** Renews the slices of the previous release before a change whose machines they could not start, or whose files they would lose. */
   async *#renewBeforeChange(
     opened: OpenedTopology,
     deadline: AbortSignal,
@@ -237,7 +237,7 @@ export class Topologies {
     statuses: StatusMap,
     renews: boolean
   ): Promise<Diagnosis | null> {
-    const lack = renews ? null : await findSliceWithoutLayers(this.#parts, spec, statuses)
+    const lack = renews ? null : await findOutdatedSlice(this.#parts, spec, statuses)
     return lack ?? (existing && findCarryProblem(this.#parts, existing, spec, statuses, renews))
   }
 

@@ -7,7 +7,8 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
-import { withPower, withReset } from '#core/layout/edits.ts'
+import { withPower } from '#core/layout/edits.ts'
+import { volumeUsersFor, withRestored } from '#core/plan/restores.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { assertCanSave, withVersionUpTo, withCheckpoint } from '#core/files/checkpoints.ts'
 import { expectedRunner } from '#core/run/claims.ts'
@@ -21,19 +22,18 @@ import {
   trashDays,
   type TrashItem
 } from '#core/files/trash.ts'
-import type { Checkpoint } from '#core/spec/spec.ts'
+import type { Checkpoint, Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import { storedFilesOf } from '../files/given-up-files.ts'
 import { type TrashQuestion, type TrashRequests, wrongKindError } from '../files/trash-requests.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
+import { askHosts } from './ask-hosts.ts'
 import type { DryRuns } from './dry-run/dry-runs.ts'
 import type { ViolinEditor } from './editor.ts'
 import type { EntityChanges } from './entity-changes.ts'
 
-/** Members that one command asks, the connected ones first. */
-const maxAskedHosts = 256
 const maxNamed = 3
 
 type Steps = AsyncGenerator<Progress, void, void>
@@ -97,15 +97,16 @@ export class TrashCommands {
       yield { data: Buffer.from(chunk).toString('base64') }
   }
 
-  /** Restores kept files or a checkpoint. The record changes first, so a failure leaves the item in the trash. */
+  /** Restores kept files, a volume or a checkpoint. The record changes first, so a failure leaves the item in the trash. */
   async *restore({ id, violin: target, name: given, timeoutMs }: Request<'restoreTrash'>): Steps {
     const { violins, records } = this.#parts
     const item = await this.#find(id)
-    if (item.kind !== 'kept' && item.kind !== 'checkpoint') throw wrongKindError(item)
+    if (item.kind !== 'kept' && item.kind !== 'volume' && item.kind !== 'checkpoint')
+      throw wrongKindError(item)
     const exists = records.view.violins.get(item.violin.id)?.spec != null
     const violin = violins.findOwned(target ?? (exists ? item.violin.id : item.violin.name))
     const name = given ?? item.name
-    if (item.kind === 'kept')
+    if (item.kind !== 'checkpoint')
       yield* this.reporting(violin.id, this.#restoreFiles(item, violin, name, timeoutMs))
     else yield* this.#restoreCheckpoint({ ...item.checkpoint, name }, violin)
     yield { kind: 'done', text: `restored ${describeItem(item)} to ${violin.name}/${name}` }
@@ -197,29 +198,34 @@ export class TrashCommands {
       }))
   }
 
-  async *#restoreFiles(
-    item: Found & { kind: 'kept' },
-    before: ViolinView,
-    name: string,
-    timeoutMs: number
-  ): Steps {
-    const { changes, entityChanges, keptFiles } = this.#parts
+  /** Stops the machines of a root or a volume, and starts them with the files of the item. */
+  async *#restoreFiles(item: Found, before: ViolinView, name: string, timeoutMs: number): Steps {
+    const { changes, entityChanges } = this.#parts
+    let entity: string[] = []
     const violin = await changes.change(before.id, async (spec, { runs }) => {
-      const entity = findByName(spec.entities, name)
-      if (entity === undefined)
-        throw new ViolinError(
-          'unknown-entity',
-          `${spec.name} has no machine ${name}`,
-          `add it and run \`violin up FILE\`, or name another: violin trash restore ${item.id} ${spec.name}/MACHINE`
-        )
-      assertFits(item, entity, await keptFiles.formatOf(entity))
-      return withPower(withReset(spec, name, item.host), name, false, expectedRunner(runs, entity))
+      const users =
+        item.kind === 'kept' ? [await this.#machineFor(item, spec, name)] : volumeUsersFor(item, spec, name)
+      entity = users.map((user) => user.name)
+      const stop = (next: Spec, user: SpecEntity): Spec =>
+        withPower(next, user.name, false, expectedRunner(runs, user))
+      return users.reduce(stop, withRestored(spec, item, name, item.host))
     })
     yield* changes.distribute(violin, before)
     yield { kind: 'waiting', text: `restoring the files of ${name}` }
     await this.#place(item, violin, name)
-    for (const on of [false, true])
-      await entityChanges.power({ violin: violin.id, entity: name, on, timeoutMs })
+    for (const on of [false, true]) await entityChanges.power({ violin: violin.id, entity, on, timeoutMs })
+  }
+
+  async #machineFor(item: TrashItem & { kind: 'kept' }, spec: Spec, name: string): Promise<SpecEntity> {
+    const entity = findByName(spec.entities, name)
+    if (entity === undefined)
+      throw new ViolinError(
+        'unknown-entity',
+        `${spec.name} has no machine ${name}`,
+        `add it and run \`violin up FILE\`, or name another: violin trash restore ${item.id} ${spec.name}/MACHINE`
+      )
+    assertFits(item, entity, await this.#parts.keptFiles.formatOf(entity))
+    return entity
   }
 
   async *#restoreCheckpoint(checkpoint: Checkpoint, before: ViolinView): Steps {
@@ -274,26 +280,11 @@ export class TrashCommands {
 
   async #ask(question: TrashQuestion, among?: readonly HostId[]): Promise<Answers> {
     const { self, records, peers, trashRequests } = this.#parts
-    const hosts = [...new Set(among ?? [self, ...records.view.members.keys()])].filter(
-      (host) => host === self || !peers.isFormerMember(host)
-    )
-    const answers = new Map<HostId, readonly TrashItem[]>()
-    const asked = hosts
-      .filter((host) => host !== self && peers.stateOf(host) !== 'dead')
-      .toSorted((a, b) => Number(peers.isConnected(b)) - Number(peers.isConnected(a)))
-      .slice(0, maxAskedHosts)
-      .map(async (host) => {
-        await peers.connect(host)
-        answers.set(host, await trashRequests.ask(host, question))
-      })
-    const others = Promise.allSettled(asked)
-    if (hosts.includes(self)) answers.set(self, await trashRequests.ask(self, question))
-    await others
+    const hosts = among ?? [self, ...records.view.members.keys()]
+    const { found, silent } = await askHosts(this.#parts, hosts, (host) => trashRequests.ask(host, question))
     return {
-      items: [...answers]
-        .flatMap(([host, items]) => items.map((item) => ({ ...item, host })))
-        .toSorted((a, b) => a.at - b.at),
-      unreachable: hosts.filter((host) => !answers.has(host)).map((host) => peers.nameOf(host))
+      items: found.toSorted((a, b) => a.at - b.at),
+      unreachable: silent.map((host) => peers.nameOf(host))
     }
   }
 }

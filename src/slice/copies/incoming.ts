@@ -2,6 +2,8 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { volumesOf } from '#core/spec/volumes.ts'
+import { volumeEntry } from '../machines/volumes.ts'
 import { copyName, movedMemoryName, type SliceEntity } from '../contract.ts'
 import type { MachineSetup } from '../machines/contract.ts'
 import type { EntityRun } from '../status.ts'
@@ -24,7 +26,8 @@ export function filesAtStart(
     identity: {
       id: randomBytes(8).toString('hex'),
       origin: archive === null ? null : readHistory(archive),
-      ...(keptSince === undefined ? {} : { keptSince })
+      ...(keptSince === undefined ? {} : { keptSince }),
+      ...(entity.volumes && { volumes: volumesOf(entity).map(volumeEntry) })
     },
     copy,
     movedMemory: movedArchive(folder, movedMemoryName(name))

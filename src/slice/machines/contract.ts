@@ -59,6 +59,8 @@ export interface MachineSetup {
   readonly contents?: string
   /** The folder for each of the entity's `shared`. */
   readonly shared?: readonly string[]
+  /** The folder or disk for each of the entity's volumes, in the order of `volumesOf`. */
+  readonly volumes?: readonly string[]
   /**
    * Called when the files are in place, unless the machine starts from `saved`. The machine serves sessions meanwhile. Its programs
    * start when this resolves, with warnings.

@@ -56,9 +56,11 @@ export function hostsChange(
     ...[...next].flatMap((row) => (former.has(row) ? [] : [`+ ${row}`]))
   ]
   if (changes.length === 0) return null
-  const temporary = '/etc/.violin-hosts'
+  const temporary = '"${hosts%/*}/.violin-hosts"'
   return [
     `[ -f ${hostsPath} ] || exit 0`,
+    // In a read-only root, it is a link.
+    `hosts=$(realpath ${hostsPath})`,
     `trap 'rm -f ${temporary}' EXIT`,
     `cp -p ${hostsPath} ${temporary}`,
     `rows=$(awk '${applyChanges}' - isFile=1 ${hostsPath} <<'END'`,
@@ -67,7 +69,7 @@ export function hostsChange(
     ')',
     // The awk of busybox would not report a full disk.
     `printf '%s\\n' "$rows" | cat >${temporary}`,
-    `mv ${temporary} ${hostsPath}`,
+    `mv ${temporary} "$hosts"`,
     `${reloadNames}\n`
   ].join('\n')
 }

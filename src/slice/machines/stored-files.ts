@@ -1,13 +1,20 @@
-/** Installs the files that a machine reads from the disk of its host, and mounts its shared folders, for all drivers. */
+/** Installs the files that a machine reads from the disk of its host, and makes its mounts, for all drivers. */
 import { dirname } from 'node:path'
 import { quote } from '#core/base/shell.ts'
 import { correctionCommands, isInstalled } from '#core/files/corrections.ts'
 import { isNamespace } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import { volumesOf } from '#core/spec/volumes.ts'
 import type { MachineSetup } from './contract.ts'
+import {
+  mountCommands,
+  mountFunctions,
+  protectCommands,
+  sharedMount,
+  startMounts as mounts,
+  volumeMount
+} from './mounts.ts'
 
-/** Folder of the mounts during the start. /dev is in memory and outside of the overlay of `keep:`. */
-const mounts = '/dev/violin'
 /** The contents, named by their hashes. */
 export const contentsMount: string = `${mounts}/contents`
 export const bindStoreMount: string = `${mounts}/binds`
@@ -27,14 +34,25 @@ export interface HostFolder {
   readonly isWritable: boolean
 }
 
-export function hostFolders({ entity, contents, shared = [], bindStore }: MachineSetup): HostFolder[] {
+export function hostFolders({
+  entity,
+  contents,
+  shared = [],
+  volumes = [],
+  bindStore
+}: MachineSetup): HostFolder[] {
   const own = contents !== undefined && hasStoredFiles(entity) ? [contents] : []
   // A virtual machine has its bind store as a disk.
   const binds = bindStore !== undefined && isNamespace(entity) ? [bindStore] : []
   return [
     ...binds.map((source) => ({ source, target: bindStoreMount, isWritable: true })),
     ...own.map((source) => ({ source, target: contentsMount, isWritable: false })),
-    ...shared.map((source, index) => ({ source, target: `${mounts}/${index}`, isWritable: true }))
+    ...shared.map((source, index) => ({ source, target: sharedMount(index), isWritable: true })),
+    ...volumes.flatMap((source, index) =>
+      volumesOf(entity)[index]?.format === 'disk'
+        ? []
+        : { source, target: volumeMount(index), isWritable: true }
+    )
   ]
 }
 
@@ -51,34 +69,29 @@ export function storedFilesScript(
   written: SpecEntity['files'],
   bindCommands: readonly string[] = []
 ): string {
-  const { shared = [] } = entity
   const { volumes = [] } = entity.container ?? {}
   // The user of the program must be able to write a new folder.
   const creation = volumes
     .map((path) => `[ -e ${quote(path)} ] || (umask 022; mkdir -p -m 777 ${quote(path)})\n`)
     .join('')
-  if (!hasStoredFiles(entity) && shared.length + bindCommands.length === 0) return creation
-  const covered = volumes
-    .filter((volume) => shared.some(({ path }) => volume.startsWith(`${path}/`)))
-    .map((volume, index) => ({ volume: quote(volume), aside: `${mounts}/volume${index}` }))
+  const mounting = mountCommands(entity)
+  const protecting = protectCommands(entity)
+  if (!hasStoredFiles(entity) && mounting.length + protecting.length + bindCommands.length === 0)
+    return creation
   const files =
     entity.keptSince === undefined
       ? written.filter((file) => file.stored !== undefined && isInstalled(file))
       : []
   const lines = [
     'umask 022',
+    mountFunctions(entity),
     ...copyCommands(files),
     ...bindCommands,
-    ...commands(
-      'mkdir -p',
-      shared.map(({ path }) => path)
-    ),
-    ...covered.map(({ volume, aside }) => `mkdir ${aside}; mount -o rbind ${volume} ${aside}`),
-    ...shared.map(({ path }, index) => `mount -o move ${mounts}/${index} ${quote(path)}`),
-    ...covered.map(({ volume, aside }) => `mkdir -p ${volume}; mount -o move ${aside} ${volume}`),
+    ...mounting,
     ...correctionCommands(entity.files, 'all', contentsMount),
     ...(hasStoredFiles(entity) ? [`umount ${contentsMount}`] : []),
-    `rmdir ${mounts}/* ${mounts}`,
+    `[ ! -d ${mounts} ] || rmdir ${mounts}/* ${mounts}`,
+    ...protecting,
     ...(files.length > 0 ? [untilNextSecond] : [])
   ]
   return `${creation}${lines.join('\n')}\n`

@@ -154,11 +154,15 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, output: Output)
         ? undefined
         : nics.map((one, place) => fileNic(one, place, traces)),
     ...writeWords(placementWords, entity),
+    keep: entity.keep,
     driver: driver === usualDriver || driver === 'tap' ? undefined : driver,
     // With a program that forwards, the default is another image.
     image: image === tinyImage.name && click === undefined ? undefined : image,
     alias: entity.aliases ?? entity.alias,
     ...writeWords(containerWords, container),
+    ...(entity.volumes && {
+      volumes: Object.fromEntries(entity.volumes.map((one) => [one.path, one.name ?? '']))
+    }),
     memory: limitsPrograms(entity) || entity.isMemoryStated ? `${memoryMiB}M` : undefined,
     ...writeWords(entityWords, entity),
     nat: nat === undefined || natKind === undefined ? nat : { outside: nat, kind: natKind },

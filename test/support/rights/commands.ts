@@ -158,6 +158,7 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
     ...ofClass('pause --yes', 'resume --yes', 'update --yes', 'reset --yes', 'end --yes')
   ],
   'own host': [
+    ...plain('volumes list', 'volumes remove none'),
     ...plain('hosts', 'list', 'upgrade --check', 'rename actor', 'drain --off'),
     ...bundled('status', 'backup recovery --force', 'network exit off'),
     ...bundled('settings show', 'settings get vms', 'settings check'),

@@ -145,6 +145,8 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     ...withoutFields('finishJoin')
   },
   'own host': {
+    volumes: ({ api }) => api.volumes({}),
+    removeVolumes: ({ api }) => all(api.removeVolumes({ violin: 'none' })),
     ...withoutFields('about', 'folder', 'hosts', 'checkNetwork', 'invites', 'reloadSettings'),
     ...withoutFields('storedState', 'restoredViolins', 'list', 'images', 'networks', 'exit', 'firewalls'),
     connections: ({ api }) => api.connections({ hosts: [] }),

@@ -10,11 +10,9 @@ import { imageNameOf, looksLikeReference } from '#core/spec/image-reference.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { Converted, ConvertOptions } from '#importer/formats/compose/convert.ts'
 import type { ImageBuild } from '#importer/formats/compose/image-build.ts'
-import { runningVolumes } from '#importer/formats/compose/running-volumes.ts'
 import type { FileAccess } from '#topology/files.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { reportFileNote } from '../file-notes.ts'
-import { packEntries } from '../pack-folder.ts'
 import type { ConfirmOutside, UsedFiles } from '../used-files.ts'
 import { type ComposeFile, OpenProject } from './open.ts'
 import { withPermittedPorts } from './permitted-ports.ts'
@@ -105,9 +103,7 @@ export async function readCompose(
 function withAddedFiles(beside: Required<Omit<FileAccess, 'onFiles'>>, { storage }: Converted): FileAccess {
   return {
     ...beside,
-    readFile: (local, maxBytes) => storage.files.get(local) ?? beside.readFile(local, maxBytes),
-    packFolder: (local, exclude) =>
-      storage.folders.has(local) ? packEntries([]) : beside.packFolder(local, exclude)
+    readFile: (local, maxBytes) => storage.files.get(local) ?? beside.readFile(local, maxBytes)
   }
 }
 
@@ -115,7 +111,7 @@ async function placementOf(
   service: Service,
   name: string,
   chosen: MachineDriver | undefined
-): Promise<Pick<ConvertOptions, 'host' | 'driverOf' | 'running'>> {
+): Promise<Pick<ConvertOptions, 'host' | 'driverOf'>> {
   const [hosts, running] = await Promise.all([service.hosts({}), runningTopology(service, name)])
   const self = hosts.find((host) => host.self)
   if (running === null) reportFileNote(differences)
@@ -130,7 +126,7 @@ async function placementOf(
     )
     return chosen ?? serviceDriver(former, candidates, isShared)
   }
-  return { host: self?.id ?? null, driverOf, running: runningVolumes(running?.entities ?? []) }
+  return { host: self?.id ?? null, driverOf }
 }
 
 async function hasOtherOwner(service: Service, name: string, self: string): Promise<boolean> {

@@ -23,6 +23,9 @@ import { type Acceleration, type DriverName, driverTraits, isNamespace } from '.
 import { tinyImage } from '../../spec/image.ts'
 import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
 import type { SpecEntity, TopologyEntity } from '../../spec/spec.ts'
+import { oldestPeer } from '../../spec/capabilities.ts'
+import { hasMounts, lacksMounts } from '../../spec/volumes.ts'
+import { volumeGroups } from '../volumes.ts'
 import { cableCosts } from './cable-costs.ts'
 import { type CostlyPair, type RoundTrip, shortenPaths } from './shorten-paths.ts'
 import { distancesBetween, type Located } from './distances.ts'
@@ -59,6 +62,8 @@ export interface PlacementHost extends Located, NamedHost {
   readonly hasSubordinateIds?: boolean
   /** It runs machines with `usr: host`; absent: it does not. */
   readonly sharesUsr?: boolean
+  /** It runs the previous release, which has no volumes. */
+  readonly lacksMounts?: boolean
   /** It runs machines without a jail; absent: it does not. */
   readonly isUnjailed?: boolean
   /** How it gets the jails that it lacks. Only the host itself knows that. */
@@ -75,6 +80,13 @@ type Placeable = Needing<EntitySize> & Pick<TopologyEntity, 'apart' | 'on' | 'je
 type Candidate = Needing<TopologyEntity> & {
   readonly strandedOn?: HostId | undefined
   readonly current?: Reservation | undefined
+  /** A machine that volumes connect to this one, with its place. */
+  readonly leader?: Leader | undefined
+}
+
+interface Leader {
+  readonly name: string
+  readonly host: HostId
 }
 
 /** The host that runs an entity now, and the memory that no other entity gets there before this one is placed. */
@@ -98,7 +110,8 @@ interface Room {
  * at several sites, new entities then move closer to the others of their vLANs. An entity that is not pinned also gets
  * two hosts for failover, which are chosen in the same way and reserve no memory. The order of `hosts` does not matter.
  * An entity whose only host is unreachable stays there, so that other entities can still change. So do the `stranded`
- * ones, on the given hosts. Throws ViolinError
+ * ones, on the given hosts. Machines that volumes connect get the same hosts, and a new one prefers its host in `volumeHosts`.
+ * Throws ViolinError
  * `unknown-host`, `ambiguous-name`, or `no-placement` with the reason of every host.
  */
 export function placeEntities(
@@ -108,7 +121,8 @@ export function placeEntities(
   rank: (name: string, host: HostId) => string,
   needsByImage: ReadonlyMap<string, ImageNeeds> = new Map(),
   stranded: ReadonlyMap<string, HostId> = new Map(),
-  runnerOf: (entity: SpecEntity) => HostId | null = (entity) => entity.hosts[0] ?? null
+  runnerOf: (entity: SpecEntity) => HostId | null = (entity) => entity.hosts[0] ?? null,
+  volumeHosts: ReadonlyMap<string, HostId> = new Map()
 ): Placement {
   const rooms = hosts.map(roomOf)
   const reservations = releaseFormer(topology, previous, rooms, runnerOf)
@@ -116,7 +130,7 @@ export function placeEntities(
   const formerHosts = new Map(previous?.entities.map(({ name, hosts: list }) => [name, list]))
   // A new entity never displaces an existing one, whatever their order in the file.
   const priority = ({ name, on }: TopologyEntity): number =>
-    on !== undefined ? 0 : formerHosts.has(name) ? 1 : 2
+    on !== undefined ? 0 : (formerHosts.has(name) ? 1 : 3) + (volumeHosts.has(name) ? 0 : 1)
   const all = withMutualApart(topology.entities).map((entity) => ({
     ...entity,
     needs: needsByImage.get(entity.imageHash ?? entity.image),
@@ -124,11 +138,24 @@ export function placeEntities(
     current: reservations.get(entity.name)
   }))
   for (const entity of all) assertDriverBoots(entity, entity.image, entity.needs?.format)
-  for (const entity of all.toSorted((a, b) => priority(a) - priority(b)))
-    entities.set(entity.name, placeEntity(entity, rooms, formerHosts.get(entity.name) ?? [], rank))
+  const groups = volumeGroups(topology.entities)
+  const leaders = new Map<string, Leader>()
+  for (const entity of all.toSorted((a, b) => priority(a) - priority(b))) {
+    const { name } = entity
+    const before = formerHosts.get(name) ?? [volumeHosts.get(name) ?? []].flat()
+    const placed = placeEntity({ ...entity, leader: leaders.get(name) }, rooms, before, rank)
+    entities.set(name, placed)
+    if (leaders.has(name)) continue
+    for (const other of groups.get(name) ?? [])
+      if (other.name !== name) leaders.set(other.name, { name, host: placed.hosts[0] as HostId })
+  }
+  const bound = [...groups].flatMap(([name, { length }]) => (length > 1 || volumeHosts.has(name) ? name : []))
   const { exact, bySite: roundTrip } = distancesBetween(hosts)
   const cables = cableCosts(topology, exact, roundTrip ?? (() => 0))
-  const quality = moveCloser(all, entities, rooms, new Set(formerHosts.keys()), { roundTrip, cables })
+  const quality = moveCloser(all, entities, rooms, new Set([...formerHosts.keys(), ...bound]), {
+    roundTrip,
+    cables
+  })
   for (const entity of all) {
     const placed = entities.get(entity.name) as EntityPlace
     if (!placed.pinned)
@@ -136,6 +163,10 @@ export function placeEntities(
         entity.name,
         addSpares(entity, placed, rooms, formerHosts.get(entity.name) ?? [], rank, roundTrip)
       )
+  }
+  for (const [name, leader] of leaders) {
+    const placed = entities.get(name) as EntityPlace
+    if (!placed.pinned) entities.set(name, { ...placed, hosts: entities.get(leader.name)?.hosts ?? [] })
   }
   const lans = new Map<string, { hosts: readonly HostId[]; why: string }>()
   for (const lan of topology.lans)
@@ -212,19 +243,18 @@ function placeEntity(
   // A guest stays on its host, even if that host is unreachable now.
   if (isGuest(entity))
     return { hosts: [entity.on as HostId], pinned: true, away: false, why: 'attached host' }
-  if (entity.on !== undefined) {
-    const requestedHost = findHost(
-      entity.on,
-      rooms.map(({ host }) => host),
-      entity.name
-    )
-    const room = rooms.find(({ host }) => host.id === requestedHost.id) as Room
-    const objection = unsuitableReason(entity, room)
-    const away = requestedHost.id === first ? stayAway() : null
+  const { leader, on = leader?.host } = entity
+  if (on !== undefined) {
+    const room = pinnedRoom(entity, on, rooms)
+    const objection = unsuitableReason({ ...entity, on }, room)
+    const away = room.host.id === first ? stayAway() : null
     if (away !== null) return away
     if (objection !== null) throw cannotPin(entity, room, objection)
     assertCanHandOver(entity.name, rooms.find(({ host }) => host.id === entity.strandedOn)?.host)
-    return take(room, 'pinned by the file')
+    return take(
+      room,
+      entity.on === undefined ? `has volumes in common with ${leader?.name}` : 'pinned by the file'
+    )
   }
   const stranded = entity.strandedOn === undefined ? null : stayAway(entity.strandedOn)
   if (stranded !== null) return stranded
@@ -251,6 +281,19 @@ function placeEntity(
   return take(best, `${usesKvm ? 'KVM, then ' : ''}fewest machines, then most memory free`)
 }
 
+/** Throws ViolinError if no host has that name, or if the volumes of the entity are on another one. */
+function pinnedRoom({ name, leader }: Candidate, on: string, rooms: readonly Room[]): Room {
+  const hosts = rooms.map(({ host }) => host)
+  const { id } = findHost(on, hosts, name)
+  if (leader !== undefined && leader.host !== id)
+    throw new ViolinError(
+      'no-placement',
+      `${name} and ${leader.name} mount the same volumes, so they must run on one host`,
+      'give them the same `on:`'
+    )
+  return rooms.find(({ host }) => host.id === id) as Room
+}
+
 /** Throws ViolinError `no-placement` if the host that has a machine is too old to send its files to another one. */
 export function assertCanHandOver(entity: string, host: PlacementHost | undefined): void {
   if (host?.upgradeRemedy === undefined) return
@@ -273,14 +316,15 @@ function cannotPlace(entity: Candidate, rooms: readonly Room[]): ViolinError {
 }
 
 function cannotPin(entity: Candidate, room: Room, objection: string): ViolinError {
+  const beside = entity.leader === undefined ? '' : `with the volumes of ${entity.leader.name} `
   return new ViolinError(
     'no-placement',
-    `${entity.name} cannot run on ${room.host.name}, which ${objection}`,
+    `${entity.name} cannot run ${beside}on ${room.host.name}, which ${objection}`,
     room.host.upgradeRemedy ??
       imageRemedy(entity.needs, [room.host.images]) ??
       (entity.jetway?.mode === 'ports'
         ? 'correct this, or remove the published ports from the file'
-        : (driverRemedy(entity, [room]) ?? 'pin it to another host, or omit `on:`'))
+        : (driverRemedy(entity, [room]) ?? `pin it to another host${beside === '' ? ', or omit `on:`' : ''}`))
   )
 }
 
@@ -382,6 +426,8 @@ function lackOf(host: PlacementHost, entity: EntitySize): { text: string; comman
   if (need !== null) return { text: `lacks the jail that ${need} needs`, command: 'violin doctor' }
   if (users === true && host.hasSubordinateIds !== true)
     return { text: 'has no ids for `users:`', command: 'violin doctor' }
+  if (host.lacksMounts === true && hasMounts(entity))
+    return { text: `runs release ${oldestPeer}, which ${lacksMounts}`, command: 'violin upgrade --check' }
   if (usr === 'host' && host.sharesUsr !== true)
     return { text: 'does not share its /usr', command: 'violin settings set shareUsr true' }
   return null
@@ -416,8 +462,10 @@ function addSpares(
       ({ host }) =>
         host.id === id && runsOn(entity, host) && (host.unchosen === undefined || id === placed.hosts[0])
     )
+  // A fresh root or a new volume begins a new generation, which starts on the first host.
+  const needsFirst = entity.keep === 'until-change' || entity.volumes !== undefined
   // Its claim keeps an entity on a later host of its list, so the order need not change.
-  const stays = !placed.away && placed.hosts[0] === entity.current?.room.host.id
+  const stays = !placed.away && !needsFirst && placed.hosts[0] === entity.current?.room.host.id
   const hosts = new Set([...(stays ? [] : placed.hosts), ...before.filter(isUsable), ...placed.hosts])
   if (hosts.size >= hostsPerEntity) return { ...placed, hosts: [...hosts].slice(0, hostsPerEntity) }
   const delay = ({ host }: Room): number => roundTrip?.(host.id, first) ?? 0

@@ -45,6 +45,7 @@ import { anyExit } from '../../networks/exits.ts'
 import { readOperationId } from './checkpoint-body.ts'
 import { readHostIndexes } from './host-list.ts'
 import { linkFromWire, linkToWire } from './link-body.ts'
+import { volumesFromWire, volumeToWire } from './volume-body.ts'
 import { readMapWithWords, readWithoutNul, wordsToWire } from './words.ts'
 
 const entityKinds: readonly EntityKind[] = ['host', 'router', 'jetway']
@@ -76,6 +77,8 @@ const laterFields = [
   'keptSince',
   'keptOn',
   'keptAs',
+  'keptUntilChange',
+  'volumes',
   'rollback',
   'fileSets',
   'hasArchives',
@@ -100,6 +103,8 @@ export function entityToWire(
     ...(entity.exit === undefined ? {} : { exit: true }),
     ...(entity.keptSince === undefined ? {} : { keptSince: entity.keptSince }),
     ...(entity.keptAs === undefined ? {} : { keptAs: entity.keptAs }),
+    ...(entity.keptUntilChange === undefined ? {} : { keptUntilChange: true }),
+    ...(entity.volumes === undefined ? {} : { volumes: entity.volumes.map(volumeToWire) }),
     ...(entity.rollback === undefined ? {} : { rollback: entity.rollback }),
     ...(entity.fileSets === undefined ? {} : { fileSets: entity.fileSets.map((set) => unhex(set)) }),
     ...(entity.hasArchives === undefined ? {} : { hasArchives: true }),
@@ -195,6 +200,8 @@ export function entityFromWire(
       ),
       keptOn: readOptional(keptOn, (list) => readHostIndexes(list, hosts, 1, 1)[0]),
       keptAs: readOptional(wire.keptAs ?? null, keptNamesFromWire),
+      keptUntilChange: readBoolean(wire.keptUntilChange ?? false, 'keptUntilChange') || undefined,
+      volumes: readOptional(wire.volumes ?? null, volumesFromWire),
       rollback: readOptional(wire.rollback ?? null, readOperationId),
       stopped: stopped || undefined,
       waitsFor: stopped ? awaited?.split(' ') : undefined,
@@ -212,6 +219,8 @@ export function entityFromWire(
     },
     values
   )
+  if (entity.volumes !== undefined && entity.keptSince === undefined)
+    throw new MalformedDataError('a machine with volumes must keep its files')
   return checkJetwayEntity(entity)
 }
 

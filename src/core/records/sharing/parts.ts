@@ -7,6 +7,7 @@ import { isDeepEqual } from '../../spec/equality.ts'
 import type { LinkSettings } from '../../spec/link.ts'
 import type { PathRule } from '../../spec/path-rules.ts'
 import type { Offer, Spec, SpecEntity, SpecLan } from '../../spec/spec.ts'
+import { withoutKeepers } from '../../spec/spec.ts'
 
 export type Part =
   | { readonly kind: 'settings'; readonly value: Omit<Spec, 'lans' | 'entities' | 'offers' | 'faults'> }
@@ -92,9 +93,9 @@ export function isOperable(part: Part | undefined): boolean {
   return part?.kind === 'link' || part?.kind === 'faults'
 }
 
-/** Compares two values of a part. Ignores `keptOn`, which every version updates by itself. */
+/** Compares two values of a part. Ignores the hosts of files. */
 export function isSamePart(a: Part | undefined, b: Part | undefined): boolean {
   const comparable = (part: Part | undefined): unknown =>
-    part?.kind === 'entity' ? { ...part.value, keptOn: null } : (part?.value ?? null)
+    part?.kind === 'entity' ? withoutKeepers(part.value) : (part?.value ?? null)
   return isDeepEqual(comparable(a), comparable(b))
 }

@@ -7,6 +7,7 @@ import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { hasVersion, holdLeaseMs, isCommitted, ownMachinesOf, savesMemory } from '#core/files/checkpoints.ts'
+import { keptOfAll } from '#core/files/kept-files.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { type Checkpoint, operationIdPattern, type SpecEntity } from '#core/spec/spec.ts'
 import type { HoldStep } from '#slice/contract.ts'
@@ -61,7 +62,7 @@ interface Running extends Operation {
   readonly cancel: AbortController
   readonly lease: NodeJS.Timeout
   readonly archives: Archive[]
-  /** For each machine whose files were copied ahead, the function that copies the rest. */
+  /** For each root or volume that was copied ahead, the function that copies the rest. */
   readonly rests: Map<string, () => Promise<Archive>>
   /** The last step; never rejects. */
   work: Promise<unknown>
@@ -183,17 +184,15 @@ export class CheckpointSteps {
 
   async #copyAhead(running: Running): Promise<void> {
     const { machines, signal, rests } = running
-    for (const machine of machines
-      .filter(({ keptSince }) => keptSince !== undefined)
-      .slice(0, maxCopiesAhead)) {
+    for (const kept of keptOfAll(machines).slice(0, maxCopiesAhead)) {
       const ahead = Promise.withResolvers<void>()
       const paused = Promise.withResolvers<void>()
-      const saved = this.#parts.checkpoints.saveFiles(running, machine, async () => {
+      const saved = this.#parts.checkpoints.saveFiles(running, kept, async () => {
         ahead.resolve()
         await paused.promise
         signal.throwIfAborted()
       })
-      rests.set(machine.name, () => {
+      rests.set(kept.key, () => {
         paused.resolve()
         return saved
       })
@@ -204,17 +203,18 @@ export class CheckpointSteps {
   async #save(running: Running): Promise<void> {
     const { checkpoints, isUnused } = this.#parts
     await this.#onSlice(running, 'save')
-    for (const machine of running.machines) {
-      const { name, keptSince, stopped } = machine
-      if (keptSince === undefined) continue
-      const id = { violin: running.violin, entity: name, since: keptSince }
-      if (stopped === true && !(await isUnused(id)))
-        throw new ViolinError('refused', `${name} has not stopped yet`, 'try again')
-      running.archives.push(
-        await (running.rests.get(name)?.() ??
-          checkpoints.saveFiles(running, machine, () => Promise.resolve()))
-      )
+    for (const { name, keptSince, stopped } of running.machines) {
+      const isStopping =
+        stopped === true &&
+        keptSince !== undefined &&
+        !(await isUnused({ violin: running.violin, entity: name, since: keptSince }))
+      if (isStopping) throw new ViolinError('refused', `${name} has not stopped yet`, 'try again')
     }
+    for (const kept of keptOfAll(running.machines))
+      running.archives.push(
+        await (running.rests.get(kept.key)?.() ??
+          checkpoints.saveFiles(running, kept, () => Promise.resolve()))
+      )
     await this.#onSlice(running, 'check')
   }
 

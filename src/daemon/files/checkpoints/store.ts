@@ -2,7 +2,7 @@
  * Stores this host's parts of checkpoints where no slice reaches them, and unpacks them for a rollback.
  *
  *     FOLDER/VIOLIN/ID/
- *       ENTITY.files, ENTITY.memory     packed as in kept-formats.ts
+ *       KEY.files, ENTITY.memory        packed as in kept-formats.ts
  *       images.json                     the hashes of the images that a rollback needs
  *       part.json                       their sizes and hashes; written last
  *       manifest.json                   the checkpoint, once a record has committed it. Only such a part goes to the trash
@@ -25,6 +25,7 @@ import {
   stagedName
 } from '#core/files/checkpoints.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
+import { findKept, type Kept, keptOfAll } from '#core/files/kept-files.ts'
 import { keptName, type SpecEntity } from '#core/spec/spec.ts'
 import { describeItem, needsImage, type TrashContent, type TrashItem } from '#core/files/trash.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -37,8 +38,8 @@ import { encodeJson, parseJsonBytes } from '../../local/wire.ts'
 import type { HostParts } from '../../peers/host-parts.ts'
 import { keptFilesFolder } from '../../slices/kept-folder.ts'
 import { storedViolins } from '../last-runs.ts'
-import { type KeptEntry, keptKindOf, removeEntry, treeFormat } from '../kept-formats.ts'
-import type { KeptId, KeptStore } from '../kept-store.ts'
+import { type KeptEntry, type KeptKind, keptKindOf, removeEntry, treeFormat } from '../kept-formats.ts'
+import { idOf, type KeptId, type KeptStore } from '../kept-store.ts'
 import { checkpointManifest, imageList, originOf, type Trash } from '../trash.ts'
 
 /** The free space of the disk is read again after this many bytes. */
@@ -47,7 +48,7 @@ const listName = 'part.json'
 const imagesName = 'images.json'
 const manifestName = 'manifest.json'
 /** Matches `stagedName`, also while the entry is written. */
-const stagedPattern = /^\.([^.]+)\.(\d+-[0-9a-f]{16})\.(files|memory|loading)(?=(?:\.new)?$)/
+const stagedPattern = /^\.(.+)\.(\d+-[0-9a-f]{16})\.(files|memory|loading)(?=(?:\.new)?$)/
 
 export interface Archive {
   readonly entity: string
@@ -93,16 +94,16 @@ export class CheckpointStore {
     this.#parts = parts
   }
 
-  /** Copies the kept files of a machine. `freeze` resolves when it is paused or stopped. Throws ViolinError. */
-  saveFiles(operation: Operation, machine: SpecEntity, freeze: () => Promise<void>): Promise<Archive> {
-    const { name, keptSince = 0 } = machine
+  /** Copies a root or a volume. `freeze` resolves when its machines are paused or stopped. Throws ViolinError. */
+  saveFiles(operation: Operation, kept: Kept, freeze: () => Promise<void>): Promise<Archive> {
+    const { name } = kept.machine
     const { store, limitMiB } = this.#parts
-    const id = { violin: operation.violin, entity: name, since: keptSince }
+    const id = idOf(operation.violin, kept)
     return store.inTurn(id, () => {
       if (!store.has(id))
         throw new ViolinError('refused', `${name} has no files there`, 'start the machine, and try again')
-      const input = treeFormat(keptKindOf(machine)).pack(store.entryOf(id), { freeze })
-      return this.#write(operation, { entity: name, kind: 'files' }, input, maxCopyFactor * limitMiB())
+      const input = treeFormat(keptKindOf(kept)).pack(store.entryOf(id), { freeze })
+      return this.#write(operation, { entity: kept.key, kind: 'files' }, input, maxCopyFactor * limitMiB())
     })
   }
 
@@ -137,21 +138,21 @@ export class CheckpointStore {
     const { violin, id, signal } = operation
     const archives = await this.archivesOf(violin, checkpoint)
     const folder = this.#folderOf(violin, checkpoint)
-    for (const machine of machines) {
-      const kinds = [machine.keptSince !== undefined && 'files', savesMemory(machine) && 'memory'] as const
-      for (const kind of kinds.filter((one) => one !== false)) {
-        const saved = archives.find((one) => one.entity === machine.name && one.kind === kind)
-        if (saved === undefined) throw damagedError(machine.name)
-        const entry = this.#stagedEntry(violin, stagedName(machine.name, id, kind))
-        await this.assertSpace(violin, entry.folder, saved.bytes)
-        const format = treeFormat(kind === 'memory' ? 'folder' : keptKindOf(machine))
-        // An unpacker would report damage as its own failure.
-        for await (const _ of readVerified(folder, saved, signal)) continue
-        await format.unpack(entry, readVerified(folder, saved, signal))
-        if (kind !== 'memory') continue
-        const setup = { entity: machine, images: this.#parts.images, acceleration: findAcceleration() }
-        await checkSaved(join(entry.folder, entry.name), setup)
-      }
+    const unpack = async (key: string, kind: Archive['kind'], format: KeptKind): Promise<KeptEntry> => {
+      const saved = archives.find((one) => one.entity === key && one.kind === kind)
+      if (saved === undefined) throw damagedError(key)
+      const entry = this.#stagedEntry(violin, stagedName(key, id, kind))
+      await this.assertSpace(violin, entry.folder, saved.bytes)
+      // An unpacker would report damage as its own failure.
+      for await (const _ of readVerified(folder, saved, signal)) continue
+      await treeFormat(format).unpack(entry, readVerified(folder, saved, signal))
+      return entry
+    }
+    for (const kept of keptOfAll(machines)) await unpack(kept.key, 'files', keptKindOf(kept))
+    for (const machine of machines.filter(savesMemory)) {
+      const entry = await unpack(machine.name, 'memory', 'folder')
+      const setup = { entity: machine, images: this.#parts.images, acceleration: findAcceleration() }
+      await checkSaved(join(entry.folder, entry.name), setup)
     }
   }
 
@@ -165,10 +166,12 @@ export class CheckpointStore {
   /** Makes the files that a committed rollback has prepared those of their machine. Does nothing without such files. */
   async restore(id: KeptId): Promise<void> {
     const { records, store, keptFolder } = this.#parts
-    const entity = findByName(records.view.violins.get(id.violin)?.spec?.entities ?? [], id.entity)
-    if (entity?.rollback === undefined || entity.keptSince !== id.since) return
+    const { rollback } =
+      rolledBack(records.view.violins.get(id.violin), id.entity).find(({ since }) => since === id.since)
+        ?.machine ?? {}
+    if (rollback === undefined) return
     const folder = keptFilesFolder(keptFolder, id.violin)
-    const staged = join(folder, stagedName(id.entity, entity.rollback, 'files'))
+    const staged = join(folder, stagedName(id.entity, rollback, 'files'))
     await store.inTurn(id, async () => {
       if (store.has(id) || lstatSync(staged, { throwIfNoEntry: false }) === undefined) return
       // The note comes first: files without one would be deleted after a power cut.
@@ -268,17 +271,17 @@ export class CheckpointStore {
     if (unneeded.length > 0 && !this.running.has(violin) && namesIn(parts).length === 0) await rmdir(parts)
     const folder = keptFilesFolder(keptFolder, violin)
     for (const found of [...namesIn(folder), ...namesIn(dirname(folder))]) {
-      const [name, machine = '', id = '', kind] = stagedPattern.exec(found) ?? []
+      const [name, key = '', id = '', kind] = stagedPattern.exec(found) ?? []
       if (name === undefined) continue
       const view = records.view.violins.get(violin)
-      const entity = findByName(view?.spec?.entities ?? [], machine)
+      const [kept] = kind === 'files' ? rolledBack(view, key) : []
+      const entity = kept?.machine ?? findByName(view?.spec?.entities ?? [], key)
       let isWanted = isNeeded(id)
       if (view !== undefined && isCommitted(view, id))
         isWanted =
           entity?.rollback === id && (kind !== 'memory' || !hasStartedElsewhere(entity, view.runs, self))
       if (isWanted) {
-        if (kind === 'files' && entity?.keptSince !== undefined)
-          await this.restore({ violin, entity: machine, since: entity.keptSince })
+        if (kept !== undefined) await this.restore(idOf(violin, kept))
         continue
       }
       await removeEntry({ folder, name })
@@ -337,6 +340,11 @@ export class CheckpointStore {
     this.#parts.slices.openKeptFolder(violin)
     return { folder: keptFilesFolder(this.#parts.keptFolder, violin), name }
   }
+}
+
+/** Returns the uses of a root or a volume by machines that were rolled back. */
+function rolledBack(view: ViolinView | undefined, key: string): Kept[] {
+  return findKept(view?.spec, key).filter(({ machine }) => machine.rollback !== undefined)
 }
 
 function archivePath(folder: string, { entity, kind }: Pick<Archive, 'entity' | 'kind'>): string {

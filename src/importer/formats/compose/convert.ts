@@ -15,15 +15,14 @@ import { lansOf } from './lans.ts'
 import { readAliases, chooseNames, type Names } from './names.ts'
 import type { Attachment, Port, Project, Service } from './project.ts'
 import type { ComposeReader } from './reader.ts'
-import { recordVolumes } from './running-volumes.ts'
-import { Storage, type StoragePlaces } from './storage.ts'
+import { Storage, type StoragePlaces, type StorageWords } from './storage.ts'
 
 /** Memory of a virtual machine whose service has no limit, and what its kernel needs beside a limit. */
 const serviceMemoryMiB = 512
 const kernelMemoryMiB = 64
 const hasCompleted = `read state status _ <${programStatePath} && [ "$state $status" = "exited 0" ]`
 
-export interface ConvertOptions extends Omit<StoragePlaces, 'hostOf' | 'machineOf'> {
+export interface ConvertOptions extends Pick<StoragePlaces, 'base' | 'filesFolder'> {
   /** The host of the services that name none; null: the topology names none for them. */
   readonly host: string | null
   /** Returns the driver of a machine whose file names none. */
@@ -33,7 +32,7 @@ export interface ConvertOptions extends Omit<StoragePlaces, 'hostOf' | 'machineO
 export interface Converted {
   /** The values from `x-violin:` are not checked yet. */
   readonly content: Written<TopologyFile>
-  readonly storage: Pick<Storage, 'files' | 'folders'>
+  readonly storage: Pick<Storage, 'files'>
   readonly builds: readonly ImageBuild[]
   /** The published ports, in the form of a jetway, whose port of the host only stands for a free one. */
   readonly anyPorts: ReadonlySet<string>
@@ -42,9 +41,11 @@ export interface Converted {
 }
 
 /** A machine of a topology file, with the exact types of the keywords that the conversion writes. */
-interface Machine extends Omit<FileEntity, keyof ContainerSettings>, ContainerSettings {
+interface Machine
+  extends Omit<FileEntity, keyof ContainerSettings>, Omit<ContainerSettings, 'volumes' | 'readOnly'> {
   readonly on?: string | null
-  readonly keep?: boolean
+  readonly volumes?: readonly string[] | Readonly<Record<string, string>>
+  readonly readonly?: readonly string[]
   readonly after?: readonly string[]
   readonly alias?: readonly string[]
 }
@@ -82,7 +83,8 @@ class Conversion {
     this.#storage = new Storage(reader, running, {
       ...options,
       hostOf: (service) => this.#hostOf(service),
-      machineOf: ({ name }) => this.#machinesOf(name)[0]
+      failsOver: (service) => this.#failsOver(service),
+      project: project.name
     })
   }
 
@@ -154,15 +156,15 @@ class Conversion {
       withValue(this.#project.extension.driver) ??
       this.#options.driverOf(name, on)
     const memory = memoryOf(service, typeof driver === 'string' ? driver : driver.text)
-    const { files, shared, volumes } = this.#storage.wordsOf(service)
+    const { files, shared, volumes, tmpfs, readOnly, permissions } = this.#storage.wordsOf(service)
     const env = this.#environmentOf(service, name)
-    const keep = this.#keepOf(service, volumes)
+    const keeps = this.#keeps(service, Object.keys(volumes))
     const aliases = (this.#aliases.get(service) ?? []).filter((alias) => alias !== name)
     const machine: Parts<Machine> = {
       image: from('image', this.#imageOf(service)),
       driver,
       on: this.#written(service, 'on') ?? on,
-      keep,
+      keep: this.#written(service, 'keep') ?? (keeps && 'until-change'),
       memory: this.#written(service, 'memory') ?? from('mem_limit', memory),
       entrypoint: from('entrypoint', service.entrypoint),
       command: from('command', service.command),
@@ -181,10 +183,16 @@ class Conversion {
       ...words,
       after: new Derived(words.after?.path ?? [...path, 'depends_on'], this.#predecessorsOf(service)),
       alias: new Derived(words.alias?.path ?? path, [...aliases, ...(words.alias?.items ?? [])]),
-      volumes: new Derived(words.volumes?.path ?? [...path, 'volumes'], [
-        ...volumes,
-        ...(words.volumes?.items ?? [])
-      ]),
+      volumes: new Derived(
+        words.volumes?.path ?? [...path, 'volumes'],
+        volumesWord(volumes, words.volumes, keeps)
+      ),
+      tmpfs: new Derived(words.tmpfs?.path ?? path, [...tmpfs, ...(words.tmpfs?.items ?? [])]),
+      readonly: new Derived(words.readonly?.path ?? path, [...readOnly, ...(words.readonly?.items ?? [])]),
+      permissions: new Derived(words.permissions?.path ?? path, {
+        ...permissions,
+        ...words.permissions?.entries
+      }),
       env: new Derived(words.env?.path ?? [...path, 'environment'], env),
       files: new Derived(words.files?.path ?? path, { ...files, ...words.files?.entries }),
       shared: new Derived(words.shared?.path ?? path, { ...shared, ...words.shared?.entries })
@@ -208,28 +216,27 @@ class Conversion {
     const env = {
       HOSTNAME: service.hostname ?? machine,
       ...Object.fromEntries(service.environment),
-      ...service.extension.env?.entries,
-      ...recordVolumes(service.mounts)
+      ...service.extension.env?.entries
     }
     if (Object.keys(env).length > specLimits.env)
       this.#reader.refuse(
         service.path,
-        `${service.name} has over ${specLimits.env - 2} variables`,
+        `${service.name} has over ${specLimits.env - 1} variables`,
         'remove those that it does not need'
       )
     return env
   }
 
-  #keepOf(service: Service, volumes: readonly string[]): boolean | Copied {
+  #keeps(service: Service, volumes: readonly string[]): boolean {
     const written = this.#written(service, 'keep')
-    const keeps = written === undefined ? !this.#failsOver(service) : written.text === 'true'
+    const keeps = written === undefined ? !this.#failsOver(service) : written.text !== 'false'
     if (volumes.length > 0 && !keeps && this.#written(service, 'snapshot') === undefined)
       this.#reader.refuse(
         [...service.path, 'volumes'],
         `without \`keep:\`, ${service.name} would lose its volumes`,
         'let it keep its files, or remove the volumes'
       )
-    return written ?? keeps
+    return keeps
   }
 
   /** A built image never has the name that the file chooses, which could be that of another project's image. */
@@ -317,6 +324,18 @@ class Conversion {
       )
     return []
   }
+}
+
+/** Without `keep:`, volumes are only folders of the root, which `snapshot:` copies. `written`: the word below `x-violin:`. */
+function volumesWord(
+  volumes: StorageWords['volumes'],
+  written: Copied | undefined,
+  keeps: boolean
+): Parts<NonNullable<Machine['volumes']>> {
+  const folders = written?.items ?? []
+  if (!keeps) return [...Object.keys(volumes), ...folders]
+  const anonymous = folders.map(({ text = '', path }) => [text, new Derived(path, '')] as const)
+  return { ...volumes, ...Object.fromEntries(anonymous), ...written?.entries }
 }
 
 /** Returns a keyword unless it has no value. */

@@ -23,7 +23,7 @@ export const serviceKeys: Keys = {
   // Root has all capabilities in its machine, and a machine reaps its processes.
   ...all('expose labels label_file annotations attach develop init cap_add', null),
   ...all('stdin_open tty', { note: 'a program has no terminal; use `violin exec`' }),
-  ...all('cap_drop security_opt read_only group_add userns_mode cgroup', {
+  ...all('cap_drop security_opt group_add userns_mode cgroup', {
     note: 'the machine isolates the service, and root has all rights in it'
   }),
   ...all(
@@ -102,6 +102,3 @@ export const sourceKeys: Keys = {
     remedy: 'write `file:` instead'
   })
 }
-export const grantKeys: Keys = all('uid gid mode', {
-  note: 'the file belongs to root, and everyone can read it'
-})

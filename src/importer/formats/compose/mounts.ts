@@ -1,7 +1,10 @@
 /** Reads `volumes:`, `tmpfs:`, `secrets:` and `configs:` of a service. */
 import { posix } from 'node:path'
+import { isTmpfsOption, parseTmpfs } from '#core/spec/tmpfs.ts'
+import { maxVolumeName } from '#core/spec/volumes.ts'
+import type { Permissions } from '#core/spec/words.ts'
 import type { Path } from '#topology/yaml/source.ts'
-import { grantKeys, sourceKeys, volumeKeys } from './keys.ts'
+import { sourceKeys, volumeKeys } from './keys.ts'
 import type { Mount } from './project.ts'
 import type { ComposeReader } from './reader.ts'
 
@@ -21,8 +24,8 @@ export function readMounts(reader: ComposeReader, service: Path): Mount[] {
   const mounts = [
     ...reader.items([...service, 'volumes']).flatMap((item) => readVolume(reader, item) ?? []),
     ...reader.items([...service, 'tmpfs']).flatMap((item) => {
-      const [target = ''] = (reader.text(item) ?? '').split(':')
-      return inMemory(reader, target, item) ?? []
+      const { path: target, options } = parseTmpfs(reader.text(item) ?? '')
+      return readTmpfs(reader, target, options, item) ?? []
     }),
     ...(['secrets', 'configs'] as const).flatMap((section) =>
       reader.items([...service, section]).flatMap((item) => readGrant(reader, section, item) ?? [])
@@ -35,19 +38,18 @@ function readVolume(reader: ComposeReader, path: Path): Mount | null {
   const written = reader.isMap(path) ? readLongForm(reader, path) : readShortForm(reader.text(path))
   if (written === null) return null
   const { type, source, isWritable } = written
-  if (type === 'tmpfs') return inMemory(reader, written.target, path)
+  if (type === 'tmpfs')
+    return readTmpfs(reader, written.target, readTmpfsOptions(reader, path, isWritable), path)
   if (type === 'bind' && liveFolders.test(reader.resolve(source)) && !isInProject(reader, source))
     return refuseLive(reader, source, path)
   const target = checkTarget(reader, written.target, path)
   if (target === null) return null
-  if (!isWritable)
-    reader.note(path, 'read-only mounts are writable in their machines; your files never change')
   if (type === 'bind') return readBind(reader, { source, target, isWritable, path })
   if (type !== 'volume') {
     reader.refuse(path, `a mount of the type ${type} is not supported`, 'use a bind or a volume')
     return null
   }
-  if (source === '') return { kind: 'volume', name: null, target, path }
+  if (source === '') return { kind: 'volume', name: null, target, isWritable, path }
   const declared = ['volumes', source]
   if (!reader.keys(['volumes']).includes(source))
     reader.refuse(
@@ -58,7 +60,7 @@ function readVolume(reader: ComposeReader, path: Path): Mount | null {
   reader.checkKeys(declared, ['driver'], volumeKeys)
   if ((reader.text([...declared, 'driver']) ?? 'local') !== 'local')
     reader.refuse([...declared, 'driver'], 'only local volumes are supported', 'remove `driver:`')
-  return { kind: 'volume', name: `the volume ${reader.text([...declared, 'name']) ?? source}`, target, path }
+  return { kind: 'volume', name: reader.text([...declared, 'name']) ?? source, target, isWritable, path }
 }
 
 function isInProject(reader: ComposeReader, source: string): boolean {
@@ -102,8 +104,15 @@ function readBind(
     return { kind: 'folder', source, target, isWritable, path }
   if (!isWritable || posix.extname(source) !== '')
     reader.note(path, `${local} does not exist, so the service gets an empty folder`)
-  const name = `the folder ${posix.relative(reader.surroundings.folder, source)}`
-  return { kind: 'volume', name, bound: source, target, path }
+  const name = volumeNameFor(posix.relative(reader.surroundings.folder, source))
+  return { kind: 'volume', name, bound: source, target, isWritable, path }
+}
+
+/** Returns the name of the volume that stands for a folder without files, such as `bind.data.pg` for `data/pg`. */
+function volumeNameFor(folder: string): string {
+  const escaped = folder.replaceAll(/[^A-Za-z0-9/-]/g, (letter) => `_${letter.charCodeAt(0).toString(16)}`)
+  const prefix = 'bind.'
+  return prefix + escaped.replaceAll('/', '.').slice(prefix.length - maxVolumeName)
 }
 
 function refuseLive(reader: ComposeReader, source: string, path: Path): null {
@@ -116,11 +125,45 @@ function refuseLive(reader: ComposeReader, source: string, path: Path): null {
 }
 
 /** /run and /dev are in memory in every machine. */
-function inMemory(reader: ComposeReader, written: string, path: Path): Mount | null {
+function readTmpfs(
+  reader: ComposeReader,
+  written: string,
+  options: readonly string[],
+  path: Path
+): Mount | null {
   if (/^\/(?:run|var\/run|dev\/shm)\/?$/.test(written)) return null
   const target = checkTarget(reader, written, path)
-  reader.note(path, 'a tmpfs is an ordinary folder, whose files survive a restart')
-  return target === null ? null : { kind: 'volume', name: null, target, path }
+  const unknown = options.filter((option) => !isTmpfsOption(option))
+  if (unknown.length > 0) reader.note(path, `the tmpfs lacks the option ${unknown.join()}`)
+  if (target === null) return null
+  return { kind: 'tmpfs', options: options.filter(isTmpfsOption), target, isWritable: true, path }
+}
+
+function readTmpfsOptions(reader: ComposeReader, mount: Path, isWritable: boolean): string[] {
+  const path = [...mount, 'tmpfs']
+  reader.checkKeys(path, ['size', 'mode'])
+  const size = reader.text([...path, 'size'])?.replace(/i?b$/i, '')
+  const mode = readMode(reader, [...path, 'mode'])
+  return [size && `size=${size}`, mode && `mode=${mode}`, !isWritable && 'ro'].filter(
+    (option) => typeof option === 'string'
+  )
+}
+
+function readPermissions(reader: ComposeReader, path: Path): Permissions {
+  const [uid, gid] = ['uid', 'gid'].map((key) => reader.text([...path, key]) || undefined)
+  const mode = readMode(reader, [...path, 'mode'])
+  const owner = gid === undefined ? uid : `${uid ?? 0}:${gid}`
+  return { ...(owner && { owner }), ...(mode && { mode }) }
+}
+
+/** Returns a mode in octal. As in Compose, a number without a leading zero is decimal. */
+function readMode(reader: ComposeReader, path: Path): string | undefined {
+  const text = reader.text(path)
+  if (text === undefined) return undefined
+  const mode = Number(text.replace(/^0(?=\d)/, '0o'))
+  if (Number.isInteger(mode) && mode >= 0 && mode <= 0o7777) return mode.toString(8).padStart(4, '0')
+  reader.refuse(path, `${JSON.stringify(text)} is not a mode`, 'write it in octal, such as 0440')
+  return undefined
 }
 
 function checkTarget(reader: ComposeReader, written: string, path: Path): string | null {
@@ -137,7 +180,7 @@ function checkTarget(reader: ComposeReader, written: string, path: Path): string
 /** Reads a secret or a config of a service. */
 function readGrant(reader: ComposeReader, section: 'secrets' | 'configs', path: Path): Mount | null {
   const isLong = reader.isMap(path)
-  if (isLong) reader.checkKeys(path, ['source', 'target'], grantKeys)
+  if (isLong) reader.checkKeys(path, ['source', 'target', 'uid', 'gid', 'mode'])
   const name = reader.text(isLong ? [...path, 'source'] : path) ?? ''
   const written = (isLong ? reader.text([...path, 'target']) : undefined) ?? name
   const target = checkTarget(
@@ -148,13 +191,22 @@ function readGrant(reader: ComposeReader, section: 'secrets' | 'configs', path: 
   const declared = [section, name]
   if (!reader.isMap(declared)) reader.refuse(path, `${name} is not declared`, `add it under \`${section}:\``)
   reader.checkKeys(declared, ['file', 'environment', 'content'], sourceKeys)
-  if (section === 'secrets')
-    reader.note(path, 'every host of the VIOLIN, and every user of the machine, can read a secret')
+  if (section === 'secrets') reader.note(path, 'every host of the VIOLIN can read a secret')
   const file = reader.text([...declared, 'file'])
   const variable = reader.text([...declared, 'environment'])
   const content = variable === undefined ? reader.text([...declared, 'content']) : reader.variable(variable)
   if (target === null) return null
-  if (content !== undefined) return { kind: 'content', name: `${section}/${name}`, content, target, path }
+  const permissions = isLong ? readPermissions(reader, path) : {}
+  if (content !== undefined)
+    return {
+      kind: 'content',
+      name: `${section}/${name}`,
+      content,
+      target,
+      isWritable: true,
+      permissions,
+      path
+    }
   if (variable !== undefined)
     reader.refuse(
       [...declared, 'environment'],
@@ -164,7 +216,7 @@ function readGrant(reader: ComposeReader, section: 'secrets' | 'configs', path: 
   if (file === undefined) return null
   const source = reader.resolve(file)
   if (reader.surroundings.kindOf(source) === 'file')
-    return { kind: 'file', source, target, isWritable: false, path }
+    return { kind: 'file', source, target, isWritable: false, permissions, path }
   reader.refuse([...declared, 'file'], `${file} is not a file`, 'create it')
   return null
 }

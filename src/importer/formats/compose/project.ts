@@ -1,4 +1,5 @@
 /** What a Compose file describes, after its variables, short forms and profiles are resolved. */
+import type { Permissions } from '#core/spec/words.ts'
 import type { FileEntity, FileLan, TopologyFile } from '#topology/schema.ts'
 import type { Path } from '#topology/yaml/source.ts'
 import type { Copied } from './draft.ts'
@@ -47,6 +48,7 @@ export interface Service {
   readonly hosts: readonly { readonly name: string; readonly address: string; readonly path: Path }[]
   readonly ports: readonly Port[]
   readonly mounts: readonly Mount[]
+  readonly isReadOnly: boolean
   readonly extension: Extension<FileEntity>
 }
 
@@ -78,11 +80,17 @@ export interface Port {
 }
 
 /** Something that a service has at the path `target`. */
-export type Mount = { readonly target: string; readonly path: Path } & (
-  | { readonly kind: 'file'; readonly source: string; readonly isWritable: boolean }
+export type Mount = {
+  readonly target: string
+  readonly isWritable: boolean
+  /** Of a secret or a config. */
+  readonly permissions?: Permissions
+  readonly path: Path
+} & (
+  | { readonly kind: 'file' | 'folder'; readonly source: string }
   /** A secret or a config that is no file of the user. */
   | { readonly kind: 'content'; readonly name: string; readonly content: string }
-  | { readonly kind: 'folder'; readonly source: string; readonly isWritable: boolean }
-  /** It begins without files of the user. Services with the same `name` share it; null: no other has it. `bound`: the path of a bind. */
+  /** It begins without files of the user. `name` null: it is anonymous. `bound`: the path of a bind. */
   | { readonly kind: 'volume'; readonly name: string | null; readonly bound?: string }
+  | { readonly kind: 'tmpfs'; readonly options: readonly string[] }
 )

@@ -26,7 +26,7 @@ const supportedKeys = [
   ['image', 'build', 'entrypoint', 'command', 'user', 'working_dir', 'environment', 'env_file'],
   ['restart', 'healthcheck', 'depends_on', 'links', 'profiles', 'deploy', 'scale', 'mem_limit'],
   ['networks', 'network_mode', 'hostname', 'container_name', 'extra_hosts', 'ports'],
-  ['volumes', 'tmpfs', 'secrets', 'configs']
+  ['volumes', 'tmpfs', 'secrets', 'configs', 'read_only']
 ].flat()
 
 const conditions = ['service_started', 'service_healthy', 'service_completed_successfully'] as const
@@ -59,6 +59,7 @@ export function readService(reader: ComposeReader, name: string): Service {
       .map(([host, address, at]) => ({ name: host, address: address ?? '', path: at })),
     ports: readPorts(reader, [...path, 'ports']),
     mounts: readMounts(reader, path),
+    isReadOnly: reader.flag([...path, 'read_only']) === true,
     extension: readExtension(reader, path, 'hosts.*')
   }
 }

@@ -1,17 +1,20 @@
-/** Decides where the files of each mount are: in the machine's kept files, or in a folder that machines share. */
+/** Converts the mounts of services to the words of a topology. */
 import { posix } from 'node:path'
-import { toValidName, numberedName } from '#core/base/name.ts'
+import type { Permissions } from '#core/spec/words.ts'
 import type { LocalFile } from '#topology/local-files.ts'
 import type { FileFolder } from '#topology/schema.ts'
 import { Derived } from './draft.ts'
 import type { Mount, Service } from './project.ts'
 import type { ComposeReader } from './reader.ts'
-import type { RunningVolume } from './running-volumes.ts'
 
+/** All maps are by the path in the machine. */
 export interface StorageWords {
   readonly files: Record<string, Derived<string>>
   readonly shared: Record<string, Derived<FileFolder>>
-  readonly volumes: string[]
+  readonly volumes: Record<string, Derived<string>>
+  readonly permissions: Record<string, Derived<Permissions>>
+  readonly tmpfs: Derived<string>[]
+  readonly readOnly: string[]
 }
 
 interface Use {
@@ -26,20 +29,16 @@ export interface StoragePlaces {
   readonly filesFolder: string
   /** Returns the host of a service; undefined: placement chooses it. */
   readonly hostOf: (service: Service) => string | null | undefined
-  /** Returns the first machine of a service. */
-  readonly machineOf: (service: Service) => string | undefined
-  /** The volumes of the running VIOLIN; absent: none. */
-  readonly running?: readonly RunningVolume[]
+  /** Returns whether a service runs on any host from its last copy, so its volumes must be folders of its root. */
+  readonly failsOver: (service: Service) => boolean
+  readonly project: string
 }
 
 export class Storage {
-  /** The files and empty folders that the topology names, and the user does not have. */
+  /** The files that the topology names, and the user does not have. */
   readonly files: Map<string, LocalFile> = new Map()
-  readonly folders: Set<string> = new Set()
   readonly #reader: ComposeReader
   readonly #places: StoragePlaces
-  /** The folder of each volume that several machines have. */
-  readonly #sharedVolumes = new Map<string | null, string>()
 
   constructor(reader: ComposeReader, services: readonly Service[], places: StoragePlaces) {
     this.#reader = reader
@@ -47,75 +46,48 @@ export class Storage {
     const uses = services.flatMap((service) => service.mounts.map((mount) => ({ service, mount })))
     for (const [name, group] of Map.groupBy(uses, ({ mount }) => this.#nameOf(mount))) {
       const copies = group.reduce((sum, { service }) => sum + service.replicas, 0)
-      // A volume that has lost its other users keeps its folder.
-      const wasShared = places.running?.some((one) => one.name === name && one.isShared) === true
-      if (name !== null && (copies > 1 || wasShared)) this.#share(name, group as [Use])
+      if (name !== null && copies > 1) this.#checkHosts(name, group as [Use])
     }
     for (const use of uses) {
       this.#checkNesting(use)
       this.#checkCopies(use, uses)
-      for (const volume of places.running ?? []) this.#checkEdit(use, volume)
     }
-  }
-
-  #checkEdit({ service, mount }: Use, { name, machine, target, isShared }: RunningVolume): void {
-    const isKept = mount.kind === 'volume' && !this.#isShared(mount)
-    const isAtPlace =
-      isKept && !isShared && this.#places.machineOf(service) === machine && mount.target === target
-    const hasItsFiles = isAtPlace || (isShared && mount.kind === 'volume')
-    const remedy = 'undo this edit, or fetch the files with `violin cp` and run `violin down` first'
-    if (this.#nameOf(mount) === name && !hasItsFiles)
-      this.#reader.refuse(
-        mount.path,
-        `${name} would lose the files that it has in ${target} of ${machine}`,
-        remedy
-      )
-    if (this.#nameOf(mount) !== name && isAtPlace)
-      this.#reader.refuse(mount.path, `${target} of ${machine} would keep the files of ${name}`, remedy)
   }
 
   /** Returns what a mount has in common with those of other services; null: nothing that they can write. */
   #nameOf(mount: Mount): string | null {
     if (mount.kind === 'folder') return `the folder ${this.#localOf(mount.source)}`
-    return mount.kind === 'volume' ? mount.name : null
+    return mount.kind === 'volume' && mount.name !== null
+      ? `the volume ${this.#volumeName(mount.name)}`
+      : null
   }
 
-  #share(name: string, uses: readonly [Use, ...Use[]]): void {
+  /** Placement keeps the machines of a volume together, but not those of a shared folder. */
+  #checkHosts(name: string, uses: readonly [Use, ...Use[]]): void {
     const [{ service, mount }] = uses
     if (uses.every((use) => use.mount.kind === 'folder' && !use.mount.isWritable)) return
-    const { hostOf } = this.#places
-    const apart = uses.find(
-      (use) => hostOf(use.service) === undefined || hostOf(use.service) !== hostOf(service)
-    )
+    const { hostOf, failsOver } = this.#places
+    const isApart = (other: Service): boolean =>
+      mount.kind === 'volume'
+        ? failsOver(other)
+        : hostOf(other) === undefined || hostOf(other) !== hostOf(service)
+    const apart = uses.find((use) => isApart(use.service))
     if (apart !== undefined)
       this.#reader.refuse(
         apart.mount.path,
         `several machines write ${name}, which is one folder only on one host`,
         'give their services the same `on:` under `x-violin:`'
       )
-    if (mount.kind !== 'volume') return
-    const wanted = `${this.#places.filesFolder}/${toValidName(name.replace(/^the /, ''))}`
-    const folder = numberedName(wanted, this.folders)
-    this.folders.add(folder)
-    this.#sharedVolumes.set(name, folder)
-    this.#reader.note(
-      mount.path,
-      `several machines share ${name}, so it begins without the image's files, and keeps no owners in virtual machines`
-    )
-  }
-
-  #isShared(mount: Mount): boolean {
-    return mount.kind === 'folder' || (mount.kind === 'volume' && this.#sharedVolumes.has(mount.name))
   }
 
   #checkNesting({ service, mount }: Use): void {
     const above = service.mounts.find(
-      (other) => this.#isShared(other) && mount.target.startsWith(`${other.target}/`)
+      (other) => other.kind === 'folder' && mount.target.startsWith(`${other.target}/`)
     )
-    if (above !== undefined && (mount.kind !== 'volume' || this.#isShared(mount)) && !isPartOf(mount, above))
+    if (above !== undefined && mount.kind !== 'volume' && mount.kind !== 'tmpfs' && !isPartOf(mount, above))
       this.#reader.refuse(
         mount.path,
-        `${mount.target} is inside the mount ${above.target}, where only a volume of one machine can be`,
+        `${mount.target} is inside the bind ${above.target}, where only a volume or a tmpfs can be`,
         'put its files into that folder, or choose another path'
       )
   }
@@ -151,19 +123,45 @@ export class Storage {
     return posix.relative(this.#places.base, source) || '.'
   }
 
-  wordsOf({ mounts }: Service): StorageWords {
-    const words: StorageWords = { files: {}, shared: {}, volumes: [] }
+  wordsOf({ mounts, isReadOnly, user }: Service): StorageWords {
+    const words: StorageWords = {
+      files: {},
+      shared: {},
+      volumes: {},
+      permissions: {},
+      tmpfs: [],
+      readOnly: []
+    }
     for (const mount of mounts.filter((one) => !mounts.some((above) => isPartOf(one, above)))) {
-      const { target, path } = mount
+      const { target, path, permissions = {} } = mount
       if (mount.kind === 'file') words.files[target] = new Derived(path, this.#localOf(mount.source))
       else if (mount.kind === 'folder')
         words.shared[target] = new Derived(path, { from: this.#localOf(mount.source) })
       else if (mount.kind === 'content')
         words.files[target] = new Derived(path, this.#addFile(mount.name, mount.content))
-      else if (!this.#isShared(mount)) words.volumes.push(target)
-      else words.shared[target] = new Derived(path, { from: this.#sharedVolumes.get(mount.name) as string })
+      else if (mount.kind === 'volume')
+        words.volumes[target] = new Derived(path, this.#volumeName(mount.name))
+      else if (mount.kind === 'tmpfs')
+        words.tmpfs.push(new Derived(path, [target, mount.options.join()].filter(Boolean).join(':')))
+      // Compose mounts the user's own file, which the service's user can usually read.
+      const owner = mount.kind === 'file' && user !== undefined ? { owner: user } : {}
+      if (Object.keys(permissions).length > 0)
+        words.permissions[target] = new Derived(path, { ...owner, ...permissions })
     }
+    // A writable part of a folder is no mount of its own.
+    const isProtected = (mount: Mount): boolean =>
+      !mount.isWritable && !mounts.some((part) => part.isWritable && isPartOf(part, mount))
+    words.readOnly.push(
+      ...(isReadOnly ? ['/'] : []),
+      ...mounts.filter(isProtected).map(({ target }) => target)
+    )
     return words
+  }
+
+  /** `docker compose config` puts the project's name before that of each volume. */
+  #volumeName(name: string | null): string {
+    const prefix = `${this.#places.project}_`
+    return name?.startsWith(prefix) === true ? name.slice(prefix.length) : (name ?? '')
   }
 
   #addFile(name: string, content: string): string {
@@ -177,7 +175,7 @@ export class Storage {
 function bindOf(mount: Mount): { readonly source: string; readonly isWritable: boolean } | null {
   if (mount.kind === 'volume')
     return mount.bound === undefined ? null : { source: mount.bound, isWritable: true }
-  return mount.kind === 'content' ? null : mount
+  return 'source' in mount ? mount : null
 }
 
 /** Returns whether a bound folder already has the source of a mount at its target. */

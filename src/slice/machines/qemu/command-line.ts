@@ -5,7 +5,7 @@ import { consolePorts } from '../virtual/sessions.ts'
 import { portName } from './session-ports.ts'
 
 /** Slots on the PCI bus. The console is the first virtio device, so that its ports are /dev/vport0pN. */
-export const slots = { display: 2, console: 3, disk: 4, image: 5, files: 6, firstNic: 8 } as const
+export const slots = { display: 2, console: 3, disk: 4, image: 5, files: 6, volumes: 7, firstNic: 8 } as const
 
 /** QEMU reserves the port 0, so the control port follows those of sessions. */
 export const controlPort: number = consolePorts

@@ -1,5 +1,6 @@
 /** Prepares the boot of a disk image: its overlay, seed and firmware. */
 import { join } from 'node:path'
+import { hasMounts } from '#core/spec/volumes.ts'
 import { findUefi } from '#process/qemu.ts'
 import type { MachineSetup } from '../contract.ts'
 import { slots } from './command-line.ts'
@@ -14,6 +15,7 @@ import { seedInJail, seedLabel, writeSeed } from './seed.ts'
 export async function prepareDisk(setup: MachineSetup, base: BaseDisk): Promise<PreparedGuest> {
   const { entity } = setup
   if ((entity.shared ?? []).length > 0) refuse('a disk image cannot have `shared:`', 'use `files:`')
+  if (hasMounts(entity)) refuse('a disk image cannot have volumes or other mounts', 'use `keep: true`')
   const firmware = entity.firmware === 'uefi' ? uefiArguments() : []
   const overlay = await prepareOverlay(setup, base)
   const seed = entity.seed === 'none' ? null : await writeSeed(setup)

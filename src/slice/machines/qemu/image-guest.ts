@@ -14,6 +14,7 @@ import { systemRemedy } from '#images/system.ts'
 import { moduleEntries } from '#images/tiny-archive.ts'
 import { pcFiles } from '#process/guest-system.ts'
 import { imageProgram, type Layer, type MachineSetup } from '../contract.ts'
+import { volumeDisks } from '../mounts.ts'
 import { type HostFolder, hostFolders } from '../stored-files.ts'
 import { entityArchive, stopMsOf } from '../virtual/archive.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
@@ -55,7 +56,7 @@ export async function prepareImage(setup: MachineSetup, savedLayout: string | nu
       ...setup,
       program,
       folders,
-      mountScript: mountScript(folders, setup.entity.shared !== undefined)
+      mountScript: mountScript(folders)
     })
   ]
   await writeInitrd(images, Buffer.concat(archives), join(folder, 'initrd.img'))
@@ -66,13 +67,18 @@ export async function prepareImage(setup: MachineSetup, savedLayout: string | nu
       readOnly(join(system, pcFiles.kernel), '/kernel'),
       readOnly(join(folder, 'initrd.img'), '/initrd'),
       ...folders.map((one) => ({ ...one, target: foldersExport + one.target })),
-      ...(disk === undefined ? [] : [{ source: disk, target: '/kept', isWritable: true }])
+      ...(disk === undefined ? [] : [{ source: disk, target: '/kept', isWritable: true }]),
+      ...volumeDisks(setup).map((source, number) => ({
+        source,
+        target: `/volumes/${number}`,
+        isWritable: true
+      }))
     ],
     // QEMU changes the modes of files through /proc/self/fd.
     jailOptions: folders.some(({ isWritable }) => isWritable)
       ? ['--proc', '/proc', '--remount-ro', '/proc']
       : [],
-    argv: hardware(setup, folders.length > 0),
+    argv: [...hardware(setup, folders.length > 0), ...volumeDevices(volumeDisks(setup).length)],
     image: imageAsDisk(setup, savedLayout),
     connect: (connections, lifecycle) => new ImageGuest(setup, connections, lifecycle, haltMs)
   }
@@ -121,11 +127,25 @@ function hardware({ entity, kept, bindStore }: MachineSetup, hasFolders: boolean
   ].flat()
 }
 
+/** The disks of volumes are behind a bridge, so they take no slots from vNICs. A slot has eight functions. */
+function volumeDevices(count: number): string[] {
+  const disks = Array.from({ length: count }, (_, number) => [
+    ['-drive', `if=none,id=volume${number},format=raw,file=/volumes/${number},file.locking=off`],
+    [
+      '-device',
+      `virtio-blk-pci,drive=volume${number},bus=volumes,multifunction=on,addr=${1 + (number >> 3)}.${number & 7}`
+    ]
+  ])
+  return count === 0
+    ? []
+    : ['-device', `pci-bridge,id=volumes,chassis_nr=1,addr=${slots.volumes}`, ...disks.flat(2)]
+}
+
 /** Returns a script that mounts folders of the jail at their paths. An export can be mounted only once. */
-function mountScript(folders: readonly HostFolder[], hasShared: boolean): string {
+function mountScript(folders: readonly HostFolder[]): string {
   const all = '/run/violin/folders'
   // Without `directio`, a write to a full disk succeeds, and the kernel drops its data when the file is closed.
-  const cache = hasShared ? 'cache=mmap,directio' : 'cache=mmap'
+  const cache = folders.some(({ isWritable }) => isWritable) ? 'cache=mmap,directio' : 'cache=mmap'
   const lines = [
     'modprobe -a 9pnet_virtio 9p',
     `mkdir -p ${all}`,

@@ -180,10 +180,11 @@ class QemuMachine extends BaseMachine implements Machine {
     const pause = this.#pause
     if (pause === null) throw new Error('the machine is not paused')
     // QEMU cannot save the state of 9P.
-    if ((this.#state.entity.shared ?? []).length > 0)
+    const { shared = [], volumes = [] } = this.#state.entity
+    if (shared.length > 0 || volumes.some(({ format }) => format !== 'disk'))
       throw new ViolinError(
         'refused',
-        'QEMU cannot save a machine with `shared:`',
+        'QEMU cannot save a machine with `shared:`, or with a volume of several machines',
         'use `files:`, or another driver'
       )
     await pause.steps.run(() => this.#write(folder, pause.cancel.signal))

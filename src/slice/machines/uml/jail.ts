@@ -2,7 +2,7 @@
  * Runs one User-Mode Linux process in a jail. UML is no security boundary: a program in a guest may take over the process
  * of its kernel. The jail contains only linux.uml, the C library, the initrd, the image and the sockets of its
  * devices, all read-only, and a size-limited tmpfs for the guest's memory. A machine with `keep:` or binds can also write its disk,
- * and one with `shared:` these folders.
+ * and each machine its volumes and shared folders.
  */
 import type { Readable } from 'node:stream'
 import { jailedKernelCommand } from '#images/kernel-command.ts'
@@ -41,7 +41,7 @@ export function startJail(options: KernelOptions): KernelProcess {
 }
 
 function mountsOf(options: KernelOptions): string[] {
-  const { kernel, initrd, image, sockets, folders = [] } = options
+  const { kernel, initrd, image, sockets, volumes = [], folders = [] } = options
   const disk = options.disk ?? options.bindStore
   const bind = (source: string, target: string): string[] => ['--ro-bind', source, target]
   return [
@@ -50,6 +50,7 @@ function mountsOf(options: KernelOptions): string[] {
     image === null ? [] : [...bind(image.stored, '/image'), ...bind(image.metadata, '/metadata')],
     mountsRoot(options) || disk !== undefined ? bind(kernel.modules, '/modules') : [],
     disk === undefined ? [] : ['--bind', disk, diskInside],
+    volumes.flatMap((volume, number) => ['--bind', volume, `/volumes/${number}`]),
     folders.flatMap((one) => [one.isWritable ? '--bind' : '--ro-bind', one.source, one.target])
   ].flat()
 }

@@ -24,6 +24,8 @@ export interface KernelOptions {
   readonly disk?: string | undefined
   /** The disk for its binds, instead of `disk`. */
   readonly bindStore?: string | undefined
+  /** The disks of its volumes. */
+  readonly volumes?: readonly string[]
   readonly folders?: readonly HostFolder[]
   readonly memoryMiB: number
 }

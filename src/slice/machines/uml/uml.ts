@@ -43,6 +43,7 @@ import { Lifecycle } from '../virtual/lifecycle.ts'
 import { consolePorts, Sessions } from '../virtual/sessions.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import { listenAll, replaceSocket } from '../virtual/sockets.ts'
+import { volumeDisks } from '../mounts.ts'
 
 /** Minimum memory for Debian's kernel with vNICs and sessions. */
 export const minMemoryMiB = 64
@@ -247,6 +248,7 @@ class UmlMachine extends BaseMachine implements Machine {
       sockets,
       disk: this.#setup.kept,
       bindStore: this.#setup.bindStore,
+      volumes: volumeDisks(this.#setup),
       folders: hostFolders(this.#setup),
       memoryMiB,
       onMemoryKill

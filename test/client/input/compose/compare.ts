@@ -23,7 +23,7 @@ type Json = any
 const readKeys =
   `image build entrypoint command user working_dir environment restart healthcheck depends_on links
   profiles deploy scale mem_limit networks network_mode hostname container_name extra_hosts ports volumes tmpfs secrets
-  configs`.split(/\s+/)
+  configs read_only`.split(/\s+/)
 
 /** Returns the differences from Compose's output, one line each. Throws if VIOLIN refuses the file. */
 export function differences(folder: string, output: string): string[] {
@@ -39,9 +39,7 @@ export function differences(folder: string, output: string): string[] {
   parseTopology(JSON.stringify(content), {
     ...beside,
     file: 'converted',
-    readFile: (path, limit) => storage.files.get(path) ?? beside.readFile(path, limit),
-    packFolder: (path, exclude) =>
-      beside.packFolder(storage.folders.has(path) ? import.meta.dirname : path, exclude)
+    readFile: (path, limit) => storage.files.get(path) ?? beside.readFile(path, limit)
   })
   const found: string[] = []
   const compare = (what: string, ours: unknown, theirs: unknown) => {
@@ -92,7 +90,7 @@ function actualOf(service: Service): Json {
     mounts: Object.fromEntries(
       service.mounts.map((one: Json) => [
         one.target,
-        one.source ?? one.content ?? one.name?.replace(/^the folder .*/, 'new')
+        one.source ?? one.content ?? one.name?.replace(/^bind\..*/, 'new')
       ])
     )
   }
@@ -142,8 +140,7 @@ function expectedMounts(
   config: Json
 ) {
   const sourceOf = ({ type, source, read_only: isReadOnly }: Json) => {
-    if (type !== 'bind')
-      return source && `the volume ${config.volumes[source].name.replace(`${config.name}_`, '')}`
+    if (type !== 'bind') return source && config.volumes[source].name.replace(`${config.name}_`, '')
     const files = execFileSync('sh', ['-c', 'ls -A "$0" 2>/dev/null || echo missing', source], {
       encoding: 'utf8'
     })

@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { type ComposeFile, OpenProject } from '#client/input/compose/open.ts'
 import { openComposeFile, readBeside } from '#client/input/topology-file.ts'
-import type { RunningVolume } from '#importer/formats/compose/running-volumes.ts'
 import { writeFiles } from '../../../daemon/up.ts'
 import { differences, folderMark, storedName } from './compare.ts'
 
@@ -14,12 +13,7 @@ const projects = join(import.meta.dirname, 'projects')
 const places = { filesFolder: '.v', host: 'here', driverOf: () => 'netns' as const }
 
 /** Converts the services of a project in the folder `app`. `prepare` can add links and other special files. */
-function convert(
-  text: string,
-  files = {},
-  prepare?: (folder: string) => void,
-  running: RunningVolume[] = []
-): any {
+function convert(text: string, files = {}, prepare?: (folder: string) => void): any {
   using root = mkdtempDisposableSync(join(realpathSync(tmpdir()), 'violin-compose-'))
   const folder = join(root.path, 'app')
   writeFiles(folder, { 'compose.yaml': text, ...files })
@@ -27,7 +21,7 @@ function convert(
   const open = new OpenProject(openComposeFile(folder) as ComposeFile)
   const relative = (line: string) => line.replaceAll(`${folder}/`, '').replaceAll(root.path, '..')
   try {
-    const { content, builds } = open.convert({ ...places, base: folder, running }, readBeside(folder))
+    const { content, builds } = open.convert({ ...places, base: folder }, readBeside(folder))
     return { ...content, builds, notes: open.notes.map(relative), outside: open.used.outside.map(relative) }
   } catch (error: any) {
     return { problems: (error.errors ?? [error]).map(({ message }: Error) => relative(message)) }
@@ -174,13 +168,13 @@ test('a key without an effect gets a note, and so does a number that Compose wou
   const { notes, hosts } = convert(`services:
   a:
     image: nginx
-    read_only: true
+    cap_drop: [ALL]
     tty: false
     environment: { VERSION: 3.10, QUOTED: '3.10', PORT: 80 }
 `)
   assert.deepEqual(
     notes.map((line: string) => line.split(' ', 2).join(' ')),
-    ['compose.yaml:4: `read_only:`', 'compose.yaml:6: VERSION']
+    ['compose.yaml:4: `cap_drop:`', 'compose.yaml:6: VERSION']
   )
   assert.equal(hosts.a.env.VERSION, '3.10')
 })
@@ -204,7 +198,7 @@ x-violin:
   assert.deepEqual([lans, routers], [{ default: { subnet: '10.1.0.0/24' } }, { r: { nics: ['default'] } }])
 })
 
-test('a volume, and a writable bind without files, are kept files', () => {
+test('a volume, and a writable bind without files, are volumes beside a root that a change renews', () => {
   const { hosts } = convert(
     `services:
   a: { image: nginx, volumes: ['data:/data', './missing:/m', './empty:/e', './src:/src', './f:/f'] }
@@ -215,42 +209,56 @@ volumes: { data: }
   const { keep, volumes, shared, files } = hosts.a
   assert.deepEqual(
     { keep, volumes, shared, files },
-    { keep: true, volumes: ['/data', '/m', '/e'], shared: { '/src': { from: 'src' } }, files: { '/f': 'f' } }
+    {
+      keep: 'until-change',
+      volumes: { '/data': 'data', '/m': 'bind.missing', '/e': 'bind.empty' },
+      shared: { '/src': { from: 'src' } },
+      files: { '/f': 'f' }
+    }
   )
 })
 
-test('a volume of several services is one folder, or is refused', () => {
-  const text = (words: string) => `services:
+test('a volume of several services has one name, and none of them fails over', () => {
+  const text = (words: string) => `name: app
+services:
   a: { image: nginx, volumes: ['data:/a'] }
   b: { image: nginx, volumes: ['data:/b'], x-violin: { ${words} } }
-volumes: { data: }
+volumes: { data: { name: app_data } }
 `
   const { hosts } = convert(text(''))
-  assert.deepEqual(hosts.a.shared['/a'], hosts.b.shared['/b'])
+  assert.deepEqual([hosts.a.volumes, hosts.b.volumes], [{ '/a': 'data' }, { '/b': 'data' }])
   assert.match(
-    convert(text('on: far')).problems.join(),
-    /^compose.yaml:3:.* several machines write the volume data/
+    convert(text('snapshot: 1m')).problems.join(),
+    /^compose.yaml:4:.* several machines write the volume data/
   )
 })
 
-test('an edit cannot part a running volume from its files', () => {
-  const edit = (services: string, isShared = false) =>
-    convert(`services: { ${services} }\nvolumes: { d: {}, e: {} }`, {}, undefined, [
-      { name: 'the volume d', machine: 'a', target: '/data', isShared }
-    ])
-  const user = (name: string, mount: string) => `${name}: { image: nginx, volumes: ['${mount}'] }`
-  assert.equal(edit(user('a', 'd:/data')).problems, undefined)
-  for (const services of [
-    user('a', 'd:/new'),
-    user('b', 'd:/data'),
-    `${user('a', 'd:/data')}, ${user('b', 'd:/b')}`
-  ])
-    assert.match(
-      edit(services).problems.join(),
-      /the volume d would lose the files that it has in \/data of a/
-    )
-  assert.match(edit(user('a', 'e:/data')).problems.join(), /would keep the files of the volume d/)
-  assert.deepEqual(Object.keys(edit(user('a', 'd:/new'), true).hosts.a.shared), ['/new'])
+test('`ro`, `read_only:`, `tmpfs:` and the mode of a secret become words of the machine', () => {
+  const { hosts } = convert(
+    `services:
+  a:
+    image: nginx
+    read_only: true
+    user: web
+    tmpfs: ['/tmp:size=8m,exec', /run]
+    volumes: ['d:/d:ro', './src:/src:ro', { type: tmpfs, target: /t, tmpfs: { size: 1mb, mode: 01770 } }]
+    secrets: [{ source: key, mode: 0400 }, { source: text, uid: '7', gid: '8', mode: 288 }]
+volumes: { d: {} }
+secrets: { key: { file: key }, text: { environment: PATH } }`,
+    { key: '', 'src/main.py': '' }
+  )
+  const { tmpfs, readonly, permissions } = hosts.a
+  assert.deepEqual(tmpfs, ['/t:size=1m,mode=1770', '/tmp:size=8m,exec'])
+  assert.deepEqual(readonly, ['/', '/d', '/src', '/run/secrets/key'])
+  assert.deepEqual(permissions, {
+    '/run/secrets/key': { owner: 'web', mode: '0400' },
+    '/run/secrets/text': { owner: '7:8', mode: '0440' }
+  })
+})
+
+test('a read-only bind with a writable part stays writable', () => {
+  const text = `services: { a: { image: nginx, volumes: ['./src:/src:ro', './src/out:/src/out'] } }`
+  assert.equal(convert(text, { 'src/out/old': '' }).hosts.a.readonly, undefined)
 })
 
 test('binds that overlap on the host are never split silently', () => {
@@ -263,12 +271,12 @@ test('binds that overlap on the host are never split silently', () => {
   assert.match(convert(text('./db', './db'), { db: '' }).notes.join(), /a and b have separate copies of db/)
 })
 
-test('a service that is off, and a read-only mount, get a note', () => {
+test('a service that is off gets a note', () => {
   const { notes } = convert(`services:
   a: { image: nginx, volumes: ['d:/d:ro'] }
   b: { image: nginx, profiles: [debug] }
 volumes: { d: {} }`)
-  assert.match(notes.join(), /:2: read-only mounts are writable.*:3: b is off; COMPOSE_PROFILES=debug/)
+  assert.match(notes.join(), /:3: b is off; COMPOSE_PROFILES=debug/)
 })
 
 test('a volume is refused for a machine that keeps no files', () => {

@@ -1,0 +1,177 @@
+/** Decides which volume each mount of a topology gets: one that the VIOLIN has, an idle one of the same name, or a new one. */
+import { ViolinError } from '../base/errors.ts'
+import { fromFields } from '../base/fields.ts'
+import { findByName } from '../base/find-by-name.ts'
+import type { HostId } from '../base/ids.ts'
+import { listFirst } from '../base/list-first.ts'
+import { sharedIdentity } from '../spec/shared-identity.ts'
+import { isNamespace } from '../spec/drivers.ts'
+import { nextVersion, type Spec, type SpecEntity, type Topology, type TopologyEntity } from '../spec/spec.ts'
+import { parseTmpfs } from '../spec/tmpfs.ts'
+import { type SpecVolume, type VolumeFormat, type VolumeMount } from '../spec/volumes.ts'
+import { isMountPoint, maxVolumes } from '../spec/words.ts'
+
+type Volume = Omit<SpecVolume, 'path'>
+/** The named volumes that no machine mounts, as the next version would have them. */
+export type IdleVolumes = ReadonlyMap<string, Volume>
+
+interface Use {
+  readonly machine: TopologyEntity
+  readonly mount: VolumeMount
+}
+
+const maxNamed = 3
+
+/** Returns the named volumes that a topology mounts, and the current version does not. */
+export function newlyMounted({ entities, hasOwnVolumes }: Topology, current: Spec | null): string[] {
+  if (hasOwnVolumes) return []
+  const mounted = namedVolumesOf(current)
+  const names = entities.flatMap(({ volumes = [] }) => volumes.flatMap(({ name }) => name ?? []))
+  return [...new Set(names)].filter((name) => !mounted.has(name))
+}
+
+export function namedVolumesOf(spec: Spec | null): Map<string, SpecVolume> {
+  const all = spec?.entities.flatMap(({ volumes = [] }) => volumes) ?? []
+  return new Map(all.filter(({ scope }) => scope !== 'machine').map((volume) => [volume.name, volume]))
+}
+
+/**
+ * Adds an anonymous volume for each `VOLUME` of an image whose machine gets fresh roots, unless the path has a mount.
+ * `declared`: these paths, by the name of each machine.
+ */
+export function withImageVolumes(
+  topology: Topology,
+  declared: ReadonlyMap<string, readonly string[]>
+): Topology {
+  const entities = topology.entities.map((entity) => {
+    const { name, keep, volumes = [], shared = [], files, container } = entity
+    if (keep !== 'until-change') return entity
+    const mounts = [...volumes, ...shared, ...files, ...(container?.tmpfs ?? []).map(parseTmpfs)]
+    const paths = new Set(declared.get(name)?.map((path) => path.replace(/\/+$/, '')))
+    const added = [...paths].filter((path) => isMountPoint(path) && !mounts.some((one) => one.path === path))
+    if (added.length === 0) return entity
+    return { ...entity, volumes: [...volumes, ...added.map((path) => ({ path }))].slice(0, maxVolumes) }
+  })
+  return { ...topology, entities }
+}
+
+/** Returns the volumes of each machine that has any. Throws ViolinError `topology-invalid`. */
+export function resolveVolumes(
+  topology: Topology,
+  previous: Spec | null,
+  idle: IdleVolumes
+): Map<string, SpecVolume[]> {
+  const formerOf = ({ name, formerName = name }: TopologyEntity): SpecEntity | undefined =>
+    findByName(previous?.entities ?? [], name) ?? findByName(previous?.entities ?? [], formerName)
+  const uses = topology.entities.flatMap((machine) =>
+    (machine.volumes ?? []).map((mount) => ({ machine, mount }))
+  )
+  const named = namedVolumesOf(previous)
+  const usedNames = new Set(previous?.entities.flatMap(({ volumes = [] }) => volumes.map(({ name }) => name)))
+  const volumeOf = (group: readonly Use[]): Volume => {
+    const { machine, mount } = group[0] as Use
+    const { name } = mount
+    const existing =
+      name === undefined
+        ? formerOf(machine)?.volumes?.find(({ path, scope }) => scope === 'machine' && path === mount.path)
+        : (named.get(name) ?? idle.get(name))
+    if (existing !== undefined) return { ...existing, format: fittingFormat(existing, group, topology.name) }
+    const sharedFolder = group.map((use) => replacedFolder(use, formerOf(use.machine))).find(Boolean)
+    const format = bestFormat(group)
+    return fromFields<Volume>({
+      name: name ?? reserveName(machine.name, usedNames),
+      scope: name === undefined ? 'machine' : topology.hasOwnVolumes && 'violin',
+      format: format === 'disk' && sharedFolder !== undefined ? 'folder' : format,
+      since: nextVersion,
+      keptOn: undefined,
+      from: undefined,
+      replaces: undefined,
+      sharedFolder
+    })
+  }
+  const groups = Map.groupBy(uses, ({ machine, mount }) => mount.name ?? `${machine.name}:${mount.path}`)
+  const resolved = new Map<string, SpecVolume[]>()
+  for (const group of groups.values()) {
+    const volume = volumeOf(group)
+    for (const { machine, mount } of group) {
+      const volumes = [...(resolved.get(machine.name) ?? []), { ...volume, path: mount.path }]
+      // The order in the file must restart nothing.
+      resolved.set(
+        machine.name,
+        volumes.toSorted((a, b) => (a.path < b.path ? -1 : 1))
+      )
+    }
+  }
+  return resolved
+}
+
+function reserveName(machine: string, used: Set<string>): string {
+  let number = 1
+  while (used.has(`${machine}+${number}`)) number++
+  used.add(`${machine}+${number}`)
+  return `${machine}+${number}`
+}
+
+/** Returns the identity of the shared folder that a mount replaces, if only machines have filled that folder. */
+function replacedFolder({ mount }: Use, former: SpecEntity | undefined): string | undefined {
+  const folder = former?.shared?.find(({ path }) => path === mount.path)
+  const beganEmpty = folder !== undefined && (folder.archive?.entries ?? folder.files.length) === 0
+  return beganEmpty ? sharedIdentity(folder) : undefined
+}
+
+function bestFormat(group: readonly Use[]): VolumeFormat {
+  const machines = [...new Set(group.map(({ machine }) => machine))]
+  if (machines.length === 1 && !machines.some(isNamespace)) return 'disk'
+  return machines.some(({ users }) => users === true) ? 'folder with owners' : 'folder'
+}
+
+/** Returns the format of an existing volume with these mounts. Throws ViolinError if they could not open its files. */
+function fittingFormat({ name, scope, format }: Volume, group: readonly Use[], violin: string): VolumeFormat {
+  const best = bestFormat(group)
+  if (format === best) return format
+  if (format === 'folder') return best === 'disk' ? format : best
+  const machines = listFirst([...new Set(group.map(({ machine }) => machine.name))], maxNamed)
+  const volume = scope === 'machine' ? `at ${group[0]?.mount.path}` : name
+  throw new ViolinError(
+    'topology-invalid',
+    `${machines} cannot mount the volume ${volume}, which needs ${format === 'disk' ? 'one virtual machine alone' : 'a `netns` machine with users'}`,
+    `use \`--driver ${format === 'disk' ? 'uml' : 'netns'}\` as before, or delete it: violin down ${violin} --volumes`
+  )
+}
+
+interface Mounter {
+  readonly name: string
+  readonly volumes?: readonly VolumeMount[]
+}
+
+/** Returns the machines that must run on one host with each machine, because volumes connect them. They include it. */
+export function volumeGroups<T extends Mounter>(entities: readonly T[]): Map<string, readonly T[]> {
+  const groups = new Map<string, readonly T[]>()
+  const lastUsers = new Map<string, T>()
+  for (const entity of entities)
+    for (const { name } of entity.volumes ?? []) {
+      const other = name === undefined ? entity : (lastUsers.get(name) ?? entity)
+      if (name !== undefined) lastUsers.set(name, entity)
+      const group = [...new Set([other, entity].flatMap((one) => groups.get(one.name) ?? one))]
+      for (const member of group) groups.set(member.name, group)
+    }
+  return groups
+}
+
+/** Returns the host that has a named volume of each machine, as far as it is known. */
+export function volumeHosts(
+  { entities }: Topology,
+  previous: Spec | null,
+  idle: IdleVolumes,
+  runnerOf: (entity: SpecEntity) => HostId | null
+): Map<string, HostId> {
+  const hosts = new Map<string | undefined, HostId | null | undefined>()
+  for (const { name, keptOn } of idle.values()) hosts.set(name, keptOn)
+  for (const former of previous?.entities ?? [])
+    for (const { name } of former.volumes ?? []) hosts.set(name, runnerOf(former))
+  return new Map(
+    entities.flatMap(({ name, volumes = [] }) =>
+      volumes.flatMap((mount) => hosts.get(mount.name) ?? []).map((host) => [name, host] as const)
+    )
+  )
+}

@@ -1,0 +1,77 @@
+/** Reads `keep:`, and the map form of `volumes:`. The list form is a word of core/spec/words.ts. */
+import * as z from 'zod'
+import { isObject } from '#core/base/json.ts'
+import type { TopologyEntity } from '#core/spec/spec.ts'
+import { parseTmpfs } from '#core/spec/tmpfs.ts'
+import { isVolumeName, maxVolumeName } from '#core/spec/volumes.ts'
+import { containerWords, isMountPoint, type Keep, maxVolumes, mountPointRemedy } from '#core/spec/words.ts'
+import { asBoolean } from './scalars.ts'
+import { wordSchemas } from './words.ts'
+import type { Path, Source } from './yaml/source.ts'
+
+const volumeName = z
+  .string()
+  .refine(
+    (name) => name === '' || isVolumeName(name),
+    `is not a name of a volume: use up to ${maxVolumeName} letters, digits, \`_\`, \`.\` and \`-\``
+  )
+const volumeMap = z
+  .record(z.string(), volumeName.nullable())
+  .refine((all) => Object.keys(all).length <= maxVolumes, `has more than ${maxVolumes} entries`)
+const folderList = (wordSchemas(containerWords)['volumes'] as z.ZodExactOptional<z.ZodUnion>).unwrap()
+
+export const storageSchemas: { readonly keep: z.ZodType<false | Keep>; readonly volumes: z.ZodType } = {
+  keep: z
+    .preprocess(asBoolean, z.literal([true, false, 'until-change']))
+    .exactOptional()
+    .meta({
+      description:
+        'Stores its changed files on the disk of its host, so that they survive restarts and reboots. `until-change`: a change of the machine discards them'
+    }),
+  volumes: z
+    .union([...folderList.options, volumeMap])
+    .exactOptional()
+    .meta({
+      description:
+        'Path inside the machine → name of a volume, or "" for an anonymous one. A list of paths only creates folders'
+    })
+}
+
+interface FileSettings {
+  readonly keep?: false | Keep
+  readonly volumes?: unknown
+}
+
+export function hasVolumeMap({ volumes }: FileSettings): boolean {
+  return isObject(volumes)
+}
+
+/** A machine with volumes cannot fail over, so its root is on the disk, too. */
+export function keepOf(settings: FileSettings): Keep | undefined {
+  const { keep = hasVolumeMap(settings) && 'until-change' } = settings
+  return keep === false ? undefined : keep
+}
+
+/** Throws ViolinError `topology-invalid`. */
+export function readVolumes(
+  source: Source,
+  path: Path,
+  settings: FileSettings,
+  { shared = [], container }: Pick<TopologyEntity, 'shared' | 'container'>
+): TopologyEntity['volumes'] {
+  const entries = hasVolumeMap(settings)
+    ? Object.entries(settings.volumes as Record<string, string | null>)
+    : []
+  if (entries.length === 0) return undefined
+  if (settings.keep === false)
+    throw source.errorAt([...path, 'keep'], 'a machine with volumes needs `keep:`', 'omit `keep: false`')
+  const others = [...shared, ...(container?.tmpfs ?? []).map(parseTmpfs)]
+  return entries.map(([inside, name]) => {
+    const at = [...path, 'volumes', inside]
+    if (!isMountPoint(inside))
+      throw source.errorAt(at, `nothing can be mounted at ${JSON.stringify(inside)}`, mountPointRemedy, 'key')
+    if (others.some((other) => other.path === inside))
+      throw source.errorAt(at, `${inside} also has a shared folder or a tmpfs`, 'remove one of them', 'key')
+    return name ? { path: inside, name } : { path: inside }
+  })
+}

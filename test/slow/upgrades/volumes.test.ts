@@ -1,0 +1,80 @@
+/** The volumes of Compose projects that the previous release has started become named volumes. */
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import type { TrashList } from '#api/trash.ts'
+import { Lab } from '#test-mesh/lab.ts'
+import { testedDrivers } from '../../support/drivers.ts'
+import { nearMs, refused } from '../../support/world.ts'
+import { idle, importApp, Project } from '../compose/volume-project.ts'
+import { unpackRelease, upgrade } from './release.ts'
+
+const release = unpackRelease()
+after(() => release[Symbol.dispose]())
+
+const services = (level: number): string => `services:
+  db: { ${idle}, environment: { LEVEL: ${level} }, volumes: ['rows:/data', './missing:/bound', 'both:/both'] }
+  web: { ${idle}, volumes: ['both:/other'] }
+volumes: { rows: {}, both: {} }`
+const write =
+  'su web -c "echo row >>/data/seed"; for name in bound declared both; do echo $name >/$name/file; done'
+const read = 'stat -c %u /data/seed; cat /data/seed /bound/file /both/file'
+const written = '1000\nseed 1\nrow\nbound\nboth'
+
+async function oldProject(lab: Lab, driver: string): Promise<Project> {
+  const home = lab.host('home')
+  home.program = release.program
+  await lab.foundMesh()
+  await importApp(home, '1')
+  const project = new Project(home, 'shop', driver)
+  await project.up(services(1))
+  await project.sh('db', write)
+  return project
+}
+
+for (const driver of testedDrivers)
+  test(`volumes, shared ones and binds without files keep their files: ${driver}`, async () => {
+    await using lab = await Lab.create([{ name: 'home', delayMs: nearMs }])
+    const home = lab.host('home')
+    const project = await oldProject(lab, driver)
+    await home.violin('checkpoint', 'shop', 'early')
+    await upgrade(home)
+    refused(await project.tryUp(services(1), '--update'), /cannot return to the checkpoint early/)
+    await home.violin('checkpoint', 'shop', 'early', '--delete', '--yes')
+    refused(await project.tryUp(services(1)), /has no volumes and mounts.*--update/s)
+    await project.up(services(2), '--update')
+    assert.equal(await project.sh('db', `${read} /declared/file; touch /scratch`), `${written}\ndeclared`)
+    await project.up(services(3))
+    assert.equal(await project.sh('db', `${read} /declared/file; [ ! -e /scratch ]`), `${written}\ndeclared`)
+    await project.down()
+    await project.up(services(3))
+    assert.equal(await project.sh('db', read), written)
+    assert.equal(await project.sh('web', 'cat /other/file'), 'both')
+  })
+
+test('a root in the trash fills the volumes of its service again', async () => {
+  await using lab = await Lab.create([{ name: 'home', delayMs: nearMs }])
+  const home = lab.host('home')
+  const project = await oldProject(lab, 'netns')
+  await project.down()
+  await upgrade(home)
+  await project.up(services(1))
+  const { items } = (await home.json('trash', 'list')) as TrashList
+  await home.violin(
+    'trash',
+    'restore',
+    items.find(({ kind, name }) => kind === 'kept' && name === 'db')?.id ?? ''
+  )
+  assert.equal(await project.sh('db', 'cat /data/seed /bound/file'), 'seed 1\nrow\nbound')
+})
+
+test('a host of the previous release gets no machine with a volume', async () => {
+  await using lab = await Lab.create(['home', 'old'].map((name) => ({ name, delayMs: nearMs })))
+  lab.host('old').program = release.program
+  await lab.foundMesh()
+  const input =
+    'name: net\ndriver: netns\nlans: { l: {} }\nhosts: { a: { lan: l, on: old, volumes: { /data: rows } } }\n'
+  refused(
+    await lab.host('home').runViolin(['up', '-'], { input }),
+    /old, which runs release 0\.6\.0, which has no volumes/
+  )
+})
