@@ -1593,6 +1593,50 @@ paths:
                     $ref: "#/components/schemas/VolumeList"
         4XX:
           $ref: "#/components/responses/Failed"
+  /checkBinds:
+    post:
+      operationId: checkBinds
+      summary: Returns for each folder why this host cannot mount it in a machine; null
+      description: "Returns for each folder why this host cannot mount it in a machine; null: it can. Refuses the
+        host's own folder."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                folders:
+                  maxItems: 5000
+                  type: array
+                  items:
+                    type: string
+              required:
+                - folders
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: object
+                    required:
+                      - problems
+                    properties:
+                      problems:
+                        type: array
+                        items:
+                          anyOf:
+                            - type: string
+                            - type: "null"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /removeVolumes:
     post:
       operationId: removeVolumes
@@ -5937,6 +5981,22 @@ components:
                   required:
                     - path
                   additionalProperties: false
+              binds:
+                minItems: 1
+                maxItems: 64
+                type: array
+                items:
+                  type: object
+                  properties:
+                    path:
+                      type: string
+                      maxLength: 4096
+                    folder:
+                      type: string
+                  required:
+                    - path
+                    - folder
+                  additionalProperties: false
               run:
                 type: string
                 maxLength: 4194304
@@ -6114,6 +6174,9 @@ components:
               - env
               - files
             additionalProperties: false
+        grantsBinds:
+          type: boolean
+          const: true
         hasOwnVolumes:
           type: boolean
           const: true

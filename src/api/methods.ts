@@ -61,6 +61,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   deleteCheckpoint: 'stream',
   rollback: 'stream',
   volumes: 'value',
+  checkBinds: 'value',
   removeVolumes: 'stream',
   trash: 'value',
   forecastTrash: 'value',

@@ -49,6 +49,7 @@ import { maxBatchItems } from './file-upload.ts'
 import type { Method, Request } from './methods.ts'
 import type { Recovery, StoredState } from './recovery.ts'
 import { wordSchemas } from './words.ts'
+import { isBindFolder } from '#core/spec/binds.ts'
 
 const maxTimeoutMs: number = 24 * 3600 * 1000
 
@@ -125,6 +126,8 @@ const archive = z.strictObject({
 const script = z.string().max(maxScriptBytes)
 const memoryMiB = z.int().min(1).max(1_048_576)
 
+const bindFolder = z.string().refine(isBindFolder)
+
 const topologyParts = {
   lans: z
     .array(
@@ -174,6 +177,11 @@ const topologyParts = {
           .min(1)
           .max(maxVolumes)
           .exactOptional(),
+        binds: z
+          .array(z.strictObject({ path, folder: bindFolder }))
+          .min(1)
+          .max(maxVolumes)
+          .exactOptional(),
         run: script.exactOptional(),
         written: z
           .strictObject({
@@ -200,6 +208,7 @@ const topologyParts = {
 export const topology: z.ZodType<Topology> = z.strictObject({
   name,
   ...topologyParts,
+  grantsBinds: z.literal(true).exactOptional(),
   hasOwnVolumes: z.literal(true).exactOptional(),
   hidesValues: z.literal(true).exactOptional(),
   labFolder: z.string().min(1).max(4_096).exactOptional(),
@@ -304,6 +313,7 @@ const requestFields = {
   deleteCheckpoint: { violin: name, name },
   rollback: { violin: name, name: name.exactOptional(), timeoutMs },
   volumes: { violin: name.exactOptional() },
+  checkBinds: { folders: z.array(bindFolder).max(specLimits.entities) },
   removeVolumes: { violin: name, name: name.exactOptional() },
   trash: { which: name.exactOptional() },
   forecastTrash: {

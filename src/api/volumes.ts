@@ -22,4 +22,8 @@ export interface VolumeService {
   volumes(request: { readonly violin?: string }): Promise<VolumeList>
   /** Moves a volume that no machine mounts to the trash. Without `name`, moves all such volumes of the VIOLIN. */
   removeVolumes(request: { readonly violin: string; readonly name?: string }): AsyncIterable<Progress>
+  /** Returns for each folder why this host cannot mount it in a machine; null: it can. Refuses the host's own folder. */
+  checkBinds(request: {
+    readonly folders: readonly string[]
+  }): Promise<{ readonly problems: readonly (string | null)[] }>
 }

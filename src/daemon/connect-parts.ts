@@ -37,7 +37,7 @@ export interface DaemonParts {
 export function connectParts(
   open: OpenHost,
   mesh: Mesh,
-  { onLeft, shutdown }: DepartureCallbacks,
+  options: DepartureCallbacks & { readonly isTemporary: boolean | undefined },
   cleanup: AsyncDisposableStack
 ): DaemonParts {
   const { dir, host, records, store, settings, imageStore, programs, eventLog, log } = open
@@ -63,7 +63,7 @@ export function connectParts(
   const peers = cleanup.adopt(new Peers({ host, records, store, mesh, eventLog, log }), (one) => one.close())
   const basics: Basics = { dir, host, records, store, mesh, peers, slices, settings, eventLog, log }
 
-  const plane = createControlPlane({ basics, doors, pathRates, imageStore, onLeft, shutdown }, cleanup)
+  const plane = createControlPlane({ basics, doors, pathRates, imageStore, ...options }, cleanup)
   const { reconciler } = plane.runtime
   const { violins } = plane.status
   const { changes, topologies, sessions } = plane.editing

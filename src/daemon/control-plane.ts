@@ -22,6 +22,8 @@ interface Needs extends DepartureCallbacks {
   readonly doors: Doors
   readonly pathRates: PathRates
   readonly imageStore: ImageStore
+  /** The host belongs to one test. */
+  readonly isTemporary?: boolean | undefined
 }
 
 export interface ControlPlane {
@@ -38,7 +40,7 @@ export interface ControlPlane {
 
 /** Creates the control plane; `cleanup` closes it. */
 export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack): ControlPlane {
-  const { basics, doors, pathRates, imageStore, onLeft, shutdown } = needs
+  const { basics, doors, pathRates, imageStore, isTemporary = false, onLeft, shutdown } = needs
   const { host, records, mesh, peers, settings } = basics
   const loads = new Loads(host, records, mesh, () => settings.limits, peers.coordinates)
 
@@ -49,7 +51,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
   const hostImages = createImages({ ...basics, imageStore, savedWith }, cleanup)
   const { images } = hostImages
 
-  const runtime: Runtime = createRuntime({ ...basics, doors, images }, cleanup)
+  const runtime: Runtime = createRuntime({ ...basics, doors, images, isTemporary }, cleanup)
   const { reconciler, isLost, handoffs, keptFiles, sentFiles, trashRequests, checkpointSteps } = runtime
 
   const status = createStatus({ ...basics, pathRates, loads, admittedHosts, images, reconciler }, cleanup)
@@ -65,6 +67,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
       isLost,
       keptFiles,
       storedVolumes: runtime.storedVolumes,
+      binds: runtime.binds,
       logs: runtime.logs,
       renewals: runtime.renewals,
       trashForecast: runtime.trashForecast,

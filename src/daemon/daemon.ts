@@ -21,7 +21,7 @@ export interface DaemonOptions {
   readonly listen: readonly string[]
   /** Addresses to announce instead of the stored ones; empty: announce the stored ones. */
   readonly announce?: readonly string[]
-  /** The host never starts again, so it needs no reserve on the disk. */
+  /** The host never starts again, so it needs no reserve on the disk. It mounts no binds. */
   readonly isTemporary?: boolean
   readonly log: Log
 }
@@ -75,7 +75,8 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
     await deleteIdentity(dir)
     await parts.plane.basics.slices.removeGroups()
   }
-  const parts = connectParts(open, mesh, { onLeft, shutdown: hasLeft.resolve }, running)
+  const { isTemporary } = options
+  const parts = connectParts(open, mesh, { onLeft, shutdown: hasLeft.resolve, isTemporary }, running)
   await adoptSlices(parts)
   const problems = createProblems(parts, () => keyMismatch)
   cleanup.adopt(await serveApi(join(dir, 'api.sock'), createService(parts, problems)), (api) => api.close())
@@ -87,8 +88,7 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   storing.use(open.eventLog.store())
   storing.defer(() => open.eventLog.add('daemon-stopped', null, 'the daemon stopped'))
   resumeWork(parts, running)
-  if (options.isTemporary !== true)
-    open.reserve.start(() => parts.entrances.hostNetworks.joined.hasAllInterfaces)
+  if (isTemporary !== true) open.reserve.start(() => parts.entrances.hostNetworks.joined.hasAllInterfaces)
   const owned = cleanup.move()
   return { identity, mesh, left: hasLeft.promise, close: () => owned.disposeAsync() }
 }

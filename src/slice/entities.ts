@@ -56,7 +56,7 @@ import { RunHealth } from './run-health.ts'
 import { sharedName } from './shared-name.ts'
 import type { Machine, MachineEvents, MachineSetup, StartMachine } from './machines/contract.ts'
 import { volumesOf } from '#core/spec/volumes.ts'
-import { takeSharedFolder, volumeEntry } from './machines/volumes.ts'
+import { findBinds, takeSharedFolder, volumeEntry } from './machines/volumes.ts'
 import { openBindStore } from './machines/binds/store.ts'
 
 /** Maximum number of machines that boot at the same time, because booting needs much processor time. */
@@ -79,6 +79,8 @@ export interface EntitiesOptions extends PortOptions {
   readonly logs: string | null
   /** Folder with the stored files of each entity. */
   readonly contents: string
+  /** Folder with the mounts of binds. */
+  readonly binds: string
   readonly shared: SharedFolders
   readonly machines: Partial<Record<DriverName, StartMachine>>
   readonly sysfs: (entity: string, namespaceFd: number) => Promise<number>
@@ -432,13 +434,14 @@ export class Entities {
     const volumes = lacksIds ? [] : await this.#openVolumes(spec)
     const shared = folders.map(({ path }) => path)
     const places = { folder, kept: kept?.path, contents, shared, volumes: volumes.map(({ path }) => path) }
+    const bound = findBinds(options.binds, spec)
     const hasRootOnDisk = await this.#hasRootOnDisk(spec)
     const saved = await this.hold.takeSaved(spec)
     const binds = lacksIds ? null : await openBindStore(options.kept, spec, this.#keptMiB, saved)
     const hasMirror = this.#waitsForMirror && saved === undefined && mirroredFoldersOf(spec).length > 0
     const beforePrograms = hasMirror ? () => this.#waitForMirror(entry, run) : undefined
     const run: MachineRun = this.#launch(entry, spec, saved, (setup) =>
-      start({ ...setup, ...places, bindStore: binds?.path, beforePrograms })
+      start({ ...setup, ...places, binds: bound, bindStore: binds?.path, beforePrograms })
     )
     run.hasBindStore = binds !== null
     const stop = (problem: string | null): void => {

@@ -40,6 +40,7 @@ import type { ForwarderStatus } from './forwarder-client/merged-status.ts'
 import { TapLeases } from './tap-leases.ts'
 import { TapRequests } from './tap-requests.ts'
 import { TimingMeter } from './timing-meter.ts'
+import { bindsFolder } from './bind-name.ts'
 
 const hash = { sha256: (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest() }
 
@@ -207,6 +208,7 @@ export class Slice {
       kept: start.kept ?? null,
       logs: start.logs ?? null,
       contents: start.contents,
+      binds: join(start.daemon, bindsFolder),
       shared: new SharedFolders(start.kept ?? join(start.folder, sliceFiles.shared)),
       machines,
       log,

@@ -33,6 +33,7 @@ const sections = {
   unconfirmed: { isInBackups: false },
   /** Has only keys: `IMAGE OWNER`. */
   'image-owners': { isInBackups: false },
+  'bind-grants': { isInBackups: false },
   'lab-folders': { isInBackups: false },
   'lab-sources': { isInBackups: false },
   'host-addresses': { isInBackups: false },

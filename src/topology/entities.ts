@@ -32,7 +32,7 @@ import { checkLan, checkName, reserveName } from './names.ts'
 import { imageOf, readEntityWords } from './networking.ts'
 import type { FileEntity, FileNic, FileSettings, TopologyFile } from './schema.ts'
 import type { Path, Source } from './yaml/source.ts'
-import { hasVolumeMap, keepOf, readVolumes } from './volumes.ts'
+import { hasVolumeMap, keepOf, readMounts } from './volumes.ts'
 import { readWords } from './words.ts'
 
 /** Largest memory that a record can store, MiB. */
@@ -106,10 +106,9 @@ function readEntity(
   const container = readContainer(source, path, entity, settings, image)
   const names = expandNames(source, path, entity.count, nics)
   const ownFiles = files.readFor(entity, path, file.defaults, names)
-  const keep = keepOf(settings)
-  const volumes = readVolumes(source, path, settings, { ...ownFiles, ...(container && { container }) })
+  const mounts = readMounts(source, path, settings, { ...ownFiles, ...(container && { container }) })
   if (words.seed === 'none') checkNeedsNoSeed(source, path, ownFiles, entity)
-  const filesMiB = filesMemory({ ...ownFiles, ...(keep && { keep }) })
+  const filesMiB = filesMemory({ ...ownFiles, ...mounts })
   const addedMiB = filesMiB + nicsMemory({ driver, nics })
   const memoryMiB = readMemory(source, path, settings.memory, { image, driver, filesMiB, addedMiB })
   const isStated = settings.memory !== undefined
@@ -132,8 +131,7 @@ function readEntity(
           env: readEnv(source, [...path, 'env'], settings.env ?? {}),
           files: ownFiles.files,
           shared: ownFiles.shared,
-          keep,
-          volumes,
+          ...mounts,
           run: ownFiles.run,
           written: ownFiles.written,
           container,

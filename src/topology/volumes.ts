@@ -3,16 +3,17 @@ import * as z from 'zod'
 import { isObject } from '#core/base/json.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
 import { parseTmpfs } from '#core/spec/tmpfs.ts'
-import { isVolumeName, maxVolumeName } from '#core/spec/volumes.ts'
+import { isVolumeName, maxVolumeName, type VolumeMount } from '#core/spec/volumes.ts'
 import { containerWords, isMountPoint, type Keep, maxVolumes, mountPointRemedy } from '#core/spec/words.ts'
 import { asBoolean } from './scalars.ts'
 import { wordSchemas } from './words.ts'
 import type { Path, Source } from './yaml/source.ts'
+import { type Bind, isBindFolder } from '#core/spec/binds.ts'
 
 const volumeName = z
   .string()
   .refine(
-    (name) => name === '' || isVolumeName(name),
+    (name) => name === '' || isVolumeName(name) || isBindFolder(name),
     `is not a name of a volume: use up to ${maxVolumeName} letters, digits, \`_\`, \`.\` and \`-\``
   )
 const volumeMap = z
@@ -33,7 +34,7 @@ export const storageSchemas: { readonly keep: z.ZodType<false | Keep>; readonly 
     .exactOptional()
     .meta({
       description:
-        'Path inside the machine → name of a volume, or "" for an anonymous one. A list of paths only creates folders'
+        'Path inside the machine → name of a volume, or "" for an anonymous one. An absolute path stands for a bind of a Compose file. A list of paths only creates folders'
     })
 }
 
@@ -53,25 +54,32 @@ export function keepOf(settings: FileSettings): Keep | undefined {
 }
 
 /** Throws ViolinError `topology-invalid`. */
-export function readVolumes(
+export function readMounts(
   source: Source,
   path: Path,
   settings: FileSettings,
   { shared = [], container }: Pick<TopologyEntity, 'shared' | 'container'>
-): TopologyEntity['volumes'] {
+): { readonly [Field in 'keep' | 'volumes' | 'binds']: TopologyEntity[Field] } {
   const entries = hasVolumeMap(settings)
     ? Object.entries(settings.volumes as Record<string, string | null>)
     : []
-  if (entries.length === 0) return undefined
-  if (settings.keep === false)
+  if (entries.length > 0 && settings.keep === false)
     throw source.errorAt([...path, 'keep'], 'a machine with volumes needs `keep:`', 'omit `keep: false`')
   const others = [...shared, ...(container?.tmpfs ?? []).map(parseTmpfs)]
-  return entries.map(([inside, name]) => {
+  const volumes: VolumeMount[] = []
+  const binds: Bind[] = []
+  for (const [inside, name] of entries) {
     const at = [...path, 'volumes', inside]
     if (!isMountPoint(inside))
       throw source.errorAt(at, `nothing can be mounted at ${JSON.stringify(inside)}`, mountPointRemedy, 'key')
     if (others.some((other) => other.path === inside))
       throw source.errorAt(at, `${inside} also has a shared folder or a tmpfs`, 'remove one of them', 'key')
-    return name ? { path: inside, name } : { path: inside }
-  })
+    if (name?.startsWith('/') === true) binds.push({ path: inside, folder: name })
+    else volumes.push(name ? { path: inside, name } : { path: inside })
+  }
+  return {
+    keep: keepOf(settings),
+    volumes: volumes.length === 0 ? undefined : volumes,
+    binds: binds.length === 0 ? undefined : binds
+  }
 }

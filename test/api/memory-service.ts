@@ -175,6 +175,7 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
       yield { kind: 'done', text: `saved a checkpoint of ${violin}` }
     },
     volumes: () => Promise.resolve({ volumes: [], unreachable: [] }),
+    checkBinds: ({ folders }) => Promise.resolve({ problems: folders.map(() => 'this host has no slices') }),
     async *removeVolumes({ violin }) {
       yield { kind: 'done', text: `removed the volumes of ${violin}` }
     },

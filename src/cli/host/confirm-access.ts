@@ -33,6 +33,20 @@ export function outsideQuestion(asking: Asking): ConfirmOutside {
   }
 }
 
+/** The same for the outside folders that machines can change. A yes for reading them does not count. */
+export function writesQuestion(asking: Asking): ConfirmOutside {
+  return async (name, folders) => {
+    reportList(`${name} can change folders outside its own:`, folders)
+    const items = folders.map((folder) => `write ${folder}`)
+    if (!(await askOnce(asking, name, items)))
+      throw new ViolinError(
+        'refused',
+        `${name} needs your permission to change these folders`,
+        'give it with --yes, or add `:ro` to their binds'
+      )
+  }
+}
+
 /** Asks for the ports of a topology. A script only gets their list. Throws ViolinError `refused`. */
 export async function confirmPorts(asking: Asking, { name, entities }: Topology): Promise<void> {
   const ports = entities.flatMap(({ jetway }) => jetway?.ports ?? [])

@@ -33,7 +33,7 @@ import {
 } from '../base/flags.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 import { briefProgress } from '../host/brief-progress.ts'
-import { confirmPorts, outsideQuestion } from '../host/confirm-access.ts'
+import { confirmPorts, outsideQuestion, writesQuestion } from '../host/confirm-access.ts'
 import { canAsk } from '../base/questions.ts'
 
 /** Machines that an error names. */
@@ -115,6 +115,7 @@ async function applyFile(
     follow: (rows) => showProgress(rows, json, ''),
     ...topologySettings(settings),
     confirmOutside: outsideQuestion(asking),
+    confirmWrites: writesQuestion(asking),
     ...(setUp === undefined ? { buildImage: undefined } : { setUp: () => (settingUp ??= setUp()) })
   })
   const { request } = prepared

@@ -21,6 +21,7 @@ export const plan: Command = defineCommand({
   positional: [fileArgument],
   async func({ json, update, name, labRoot, local, ...settings }, file) {
     let outside: readonly string[] = []
+    let written: readonly string[] = []
     const inherited: string[] = []
     const request = await readRequest(this.service, file, {
       name,
@@ -29,8 +30,10 @@ export const plan: Command = defineCommand({
       update,
       ...topologySettings(settings),
       confirmOutside: (_, paths) => Promise.resolve(void (outside = paths)),
+      confirmWrites: (_, folders) => Promise.resolve(void (written = folders)),
       onInherited: (names) => inherited.push(...names)
     })
+    for (const folder of written) reportLine(printable(`services can change ${folder}`, 4_096))
     const planned = await this.service.plan(request)
     if (json === true)
       printJson({

@@ -73,6 +73,7 @@ export async function readRequest(
     {
       ...options,
       hasInputs: true,
+      mountsBinds: true,
       daemon: () => setUp().then(() => service),
       getImages: (images) => setUp().then(() => getImages(images)),
       followLab: (next, lab) => setUp().then(() => withRunningLab(service, next, lab, plan)),

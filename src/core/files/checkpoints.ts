@@ -78,7 +78,7 @@ export function imagesOf({ entities }: Pick<Spec, 'entities'>): string[] {
 }
 
 /** Sorts the keys of objects, whose order can differ between releases. */
-function canonical(_: string, value: unknown): unknown {
+export function canonical(_: string, value: unknown): unknown {
   if (value instanceof Uint8Array) return hex(value)
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
   return Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1)))

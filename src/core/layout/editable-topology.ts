@@ -129,6 +129,7 @@ function topologyEntity(
       restart: restart === defaultRestart(pinned, entity.keptSince !== undefined) ? undefined : restart,
       keep: keepOf(entity),
       volumes: entity.volumes?.map(mountOf),
+      binds: entity.binds,
       // `after`, `near` and `apart` are not stored.
       after: undefined,
       near: undefined,

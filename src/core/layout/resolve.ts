@@ -6,7 +6,7 @@ import { lansOf } from '../spec/lan-index.ts'
 import type { Quality } from './placement/best-places.ts'
 import { fromFields } from '../base/fields.ts'
 import { findByName } from '../base/find-by-name.ts'
-import { driverTraits, isMachine } from '../spec/drivers.ts'
+import { driverTraits, isMachine, isNamespace } from '../spec/drivers.ts'
 import { assignAddresses } from './addresses.ts'
 import { isDevice, isGuest } from './doors.ts'
 import { offeredRoutes, withOfferedRoutes } from './networks.ts'
@@ -103,6 +103,7 @@ export function resolveTopology(
         restart: entity.restart ?? defaultRestart(place?.pinned === true, entity.keep !== undefined),
         ...keptFilesOf(entity, topology, previous),
         volumes: volumes.get(entity.name),
+        binds: bindsOf(entity),
         rollback: rollbackOf(entity, previous),
         generation: previous === null ? 0 : (findByName(previous.entities, entity.name)?.generation ?? 0),
         container: entity.container,
@@ -214,6 +215,17 @@ function keptFilesOf(
     )
   const names = [...(keptAs ?? []), keptName(former.name, keptSince)]
   return { keptSince: nextVersion, keptOn, keptAs: names.slice(-specLimits.formerNames), keptUntilChange }
+}
+
+/** Throws ViolinError `topology-invalid`. */
+function bindsOf(entity: TopologyEntity): SpecEntity['binds'] {
+  const { name, binds, on, keep } = entity
+  if (binds === undefined || (isNamespace(entity) && on !== undefined && keep !== undefined)) return binds
+  throw new ViolinError(
+    'topology-invalid',
+    `${name} cannot mount a folder of its host`,
+    'give it `driver: netns`, `on:` and `keep:`, or use `shared:` for a copy of the folder'
+  )
 }
 
 /** Returns the last rollback of an entity. A change of `keep:` gives up the files that it has prepared. */

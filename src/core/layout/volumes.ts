@@ -44,9 +44,9 @@ export function withImageVolumes(
   declared: ReadonlyMap<string, readonly string[]>
 ): Topology {
   const entities = topology.entities.map((entity) => {
-    const { name, keep, volumes = [], shared = [], files, container } = entity
+    const { name, keep, volumes = [], binds = [], shared = [], files, container } = entity
     if (keep !== 'until-change') return entity
-    const mounts = [...volumes, ...shared, ...files, ...(container?.tmpfs ?? []).map(parseTmpfs)]
+    const mounts = [...volumes, ...binds, ...shared, ...files, ...(container?.tmpfs ?? []).map(parseTmpfs)]
     const paths = new Set(declared.get(name)?.map((path) => path.replace(/\/+$/, '')))
     const added = [...paths].filter((path) => isMountPoint(path) && !mounts.some((one) => one.path === path))
     if (added.length === 0) return entity

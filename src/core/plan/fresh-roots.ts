@@ -38,10 +38,12 @@ function hasFilledVolumes({ name, generation, volumes }: SpecEntity, runs: Runs)
 
 /** Edits of `files:` and of shared folders do not count, as those of binds do not in Compose. */
 function isChanged(former: SpecEntity, next: SpecEntity): boolean {
-  const [before, after] = [former, next].map(({ image, driver, users, usr, env, container, volumes }) => [
-    [image, driver, users, usr, env, container],
-    volumes?.map(mountOf)
-  ])
+  const [before, after] = [former, next].map(
+    ({ image, driver, users, usr, env, container, binds, volumes }) => [
+      [image, driver, users, usr, env, container, binds],
+      volumes?.map(mountOf)
+    ]
+  )
   // Without its file sets, this host does not know the former script.
   return !isDeepEqual(before, after) || (former.fileSets === undefined && former.run !== next.run)
 }

@@ -328,6 +328,7 @@ function changedWords(before: SpecEntity, after: SpecEntity): string[] {
     if (field === 'limitsPrograms') return 'memory limit'
     if (field === 'keptSince') return after.keptUntilChange && before.keptSince !== undefined ? [] : 'keep'
     if (field === 'keptUntilChange') return 'keep'
+    if (field === 'binds') return 'volumes'
     if (field === 'aliases') return 'alias'
     if (field === 'keptOn' || field === 'keptAs' || field === 'rollback' || field === 'hasArchives') return []
     if (field === 'fileSets') return 'files that this host cannot compare'

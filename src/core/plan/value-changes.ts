@@ -142,6 +142,7 @@ function entityValues(entity: SpecEntity): Values {
       ...Object.fromEntries(
         (entity.volumes ?? []).map(mountOf).map(({ path, name = 'anonymous' }) => [`volume ${path}`, name])
       ),
+      ...Object.fromEntries((entity.binds ?? []).map(({ path, folder }) => [`volume ${path}`, folder])),
       ...wordTexts(containerWords, container),
       ...wordTexts(entityWords, withoutRules),
       alias: aliasesOf(entity).join(' ') || undefined,

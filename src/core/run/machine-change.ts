@@ -51,6 +51,7 @@ const restarts: Readonly<Record<Exclude<keyof MachineSpec, keyof EntityWords>, b
   keptAs: false,
   keptUntilChange: false,
   volumes: false,
+  binds: true,
   exit: false,
   limitsPrograms: false,
   files: false,

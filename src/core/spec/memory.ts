@@ -84,7 +84,10 @@ const pageBytes = 4_096
  * Returns the memory that the files of the topology add to a machine, MiB: files can fill half of it. The standard memory has
  * room for the first MiB, and so for all files that a record can contain.
  */
-export function filesMemory({ files, keep }: Pick<TopologyEntity, 'files' | 'keep'>): number {
+export function filesMemory({
+  files,
+  keep
+}: Pick<TopologyEntity, 'files'> & { readonly keep?: TopologyEntity['keep'] }): number {
   const pages = files.reduce((sum, file) => sum + Math.ceil(sizeOfFile(file) / pageBytes), 0)
   const filesMiB = Math.ceil((pages * pageBytes) / 2 ** 20)
   return keep !== undefined || filesMiB <= 1 ? 0 : 2 * filesMiB

@@ -48,5 +48,7 @@ export const recordFormats = {
   /** The host of a router computes its static routes. */
   computedRoutes: 31,
   /** Volumes, and further mounts of a machine. */
-  volumes: 32
+  volumes: 32,
+  /** Folders of the user that a machine mounts. */
+  binds: 33
 } as const

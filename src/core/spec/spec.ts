@@ -4,6 +4,7 @@
  */
 import type { Check } from './check.ts'
 import type { UnknownFields } from '../base/cbor.ts'
+import type { Bind } from './binds.ts'
 import type { DriverName } from './drivers.ts'
 import type { HostId } from '../base/ids.ts'
 import type { ImageHash, ImageRef } from './image.ts'
@@ -138,6 +139,7 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly keep?: Keep
   /** A machine with volumes has `keep`. */
   readonly volumes?: readonly VolumeMount[]
+  readonly binds?: readonly Bind[]
   /** Text of a script that runs once inside when the entity is up. */
   readonly run?: string
   readonly container?: ContainerSettings
@@ -189,6 +191,8 @@ export interface Topology extends ViolinWords {
   readonly hidesValues?: true
   /** Its named volumes begin empty and end with it, so an experiment or a class never gets the files of another VIOLIN. */
   readonly hasOwnVolumes?: true
+  /** The user of the applying host permits its binds. A topology that a daemon returns never has this field. */
+  readonly grantsBinds?: true
   /** For a lab of another tool: its folder on the host that applies it. */
   readonly labFolder?: string
   /**
@@ -265,6 +269,8 @@ export interface SpecEntity extends EntityWords {
   readonly keptUntilChange?: true
   /** A machine with volumes has `keptSince`. */
   readonly volumes?: readonly SpecVolume[]
+  /** A machine with binds is pinned, has `keptSince`, and runs in namespaces. */
+  readonly binds?: readonly Bind[]
   /** The id of its last rollback. Its host has prepared the files and memory of its next start under this id. */
   readonly rollback?: string
   /** Its owner stopped it; it keeps its hosts and addresses. */

@@ -1,6 +1,6 @@
 /** A volume is a writable folder that exactly one host has. It has a life of its own, whichever machines mount it. */
 import type { HostId, ViolinId } from '../base/ids.ts'
-import type { ContainerSettings } from './words.ts'
+import type { Binding } from './binds.ts'
 
 /** An entry of the map `volumes:`. */
 export interface VolumeMount {
@@ -65,14 +65,17 @@ export function mountOf({ path, name, scope }: SpecVolume): VolumeMount {
   return scope === 'machine' ? { path } : { path, name }
 }
 
-export interface Mounting {
+export interface Mounting extends Binding {
   readonly volumes?: readonly VolumeMount[]
-  readonly container?: ContainerSettings
 }
 
 /** Returns whether a machine has mounts that the previous release would ignore. */
-export function hasMounts({ volumes, container: { tmpfs, readOnly, permissions } = {} }: Mounting): boolean {
-  return (volumes ?? tmpfs ?? readOnly ?? permissions) !== undefined
+export function hasMounts({
+  volumes,
+  binds,
+  container: { tmpfs, readOnly, permissions } = {}
+}: Mounting): boolean {
+  return (volumes ?? binds ?? tmpfs ?? readOnly ?? permissions) !== undefined
 }
 
 /** Completes a sentence about the previous release (releases.ts). */

@@ -10,12 +10,14 @@ import { Reconciler } from './reconciler.ts'
 import type { CheckpointSteps } from '../files/checkpoints/steps.ts'
 import type { SentFiles } from '../files/sent-files.ts'
 import { createFiles, type Files } from '../files/create.ts'
+import { Binds } from '../files/binds.ts'
 
 interface Needs extends HostParts<
-  'dir' | 'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog' | 'log'
+  'dir' | 'host' | 'records' | 'store' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog' | 'log'
 > {
   readonly doors: Doors
   readonly images: Images
+  readonly isTemporary: boolean
 }
 
 export interface Runtime extends Pick<
@@ -30,6 +32,7 @@ export interface Runtime extends Pick<
   | 'trashRequests'
 > {
   readonly reconciler: Reconciler
+  readonly binds: Binds
   readonly sentFiles: SentFiles
   readonly handoffs: Handoffs
   readonly checkpointSteps: CheckpointSteps
@@ -72,24 +75,20 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     },
     cleanup
   )
-  const relays = (): boolean => settings.relay
-  const reconciler: Reconciler = new Reconciler({
-    host,
-    records,
-    slices,
-    claims,
-    doors,
-    eventLog,
-    images,
-    relays,
-    ...files
+  const binds = new Binds({
+    ...needs,
+    specOf: (violin) => images.topologyFiles.specOf(violin),
+    onChange: () => reconciler.reconcile()
   })
+  const relays = (): boolean => settings.relay
+  const reconciler: Reconciler = new Reconciler({ ...needs, claims, relays, binds, ...files })
   cleanup.defer(() => reconciler.close())
   cleanup.defer(settings.onChange(() => reconciler.retrySlices()))
   images.onChange(() => reconciler.reconcile())
   mesh.on(() => reconciler.reconcile())
   return {
     reconciler,
+    binds,
     isLost: (one) => claims.isLost(one),
     sentFiles: files.sentFiles,
     checkpointSteps: files.checkpointSteps,

@@ -21,6 +21,7 @@ import { sentenceOf } from '#core/base/diagnosis.ts'
 import { renewalNeeded } from '#core/spec/releases.ts'
 import { hasMounts, lacksMounts } from '#core/spec/volumes.ts'
 import { isPreviousSlice } from '../peers/older-host.ts'
+import type { Binds } from '../files/binds.ts'
 
 const movesLater = 'it moves when the machines of its `after:` run'
 
@@ -33,6 +34,7 @@ interface ReadinessParts {
   readonly movedFiles: MovedFiles
   readonly restarts: PlannedRestarts
   readonly keptFiles: KeptFiles
+  readonly binds: Binds
   readonly sharedFiles: SharedFiles
   /** Configurations that are on their way to a slice. */
   readonly configuring: ReadonlyMap<ViolinId, LocalPart>
@@ -153,7 +155,9 @@ export class Readiness {
       const { run } = this.#parts.violins.get(violin.id)?.entities.get(name) ?? {}
       // It stays as it is, so it needs no kept files yet.
       if (isRunning && entity.fileSets !== undefined && run?.keptSince === undefined) return true
-      const keptReason = this.#parts.keptFiles.waitsFor(violin, entity, isRunning || hasFiles)
+      const keptReason =
+        this.#parts.keptFiles.waitsFor(violin, entity, isRunning || hasFiles) ??
+        this.#parts.binds.waitsFor(violin, entity, isRunning)
       if (keptReason === null && isRunning) return true
       const imageReason = image.hash === null ? undefined : missing.get(image.hash)
       const canUse = image.hash === null || this.#parts.images.canUse(violin, image.hash)

@@ -45,6 +45,7 @@ import { StartFailures } from './start-failures.ts'
 import { keptOf } from '#core/files/kept-files.ts'
 import { keptName } from '#core/spec/spec.ts'
 import { volumeNameOf } from '#core/spec/volumes.ts'
+import type { Binds } from '../files/binds.ts'
 
 /** Delay after an entity's report, so that one reconciliation handles the reports of many entities. */
 const reportsDelayMs = 20
@@ -61,6 +62,7 @@ interface ReconcilerParts extends HostParts<'host' | 'records' | 'slices' | 'eve
   readonly frozenMachines: FrozenMachines
   readonly diskRules: DiskRules
   readonly keptFiles: KeptFiles
+  readonly binds: Binds
   readonly sharedFiles: SharedFiles
   readonly checkpoints: CheckpointStore
   readonly logs: StoredLogs

@@ -38,6 +38,7 @@ import { addImages } from './unjailed-images.ts'
 import { provideUnpacked } from './unpacked-layers.ts'
 import { hideView, showView } from './views.ts'
 import { type Haste, silenceError, Watchdog } from './watchdog.ts'
+import { provideBinds } from './bind-mounts.ts'
 
 /** Time limit for a regular stop, which takes as long as its slowest machine. */
 const stopTimeoutMs = 30_000
@@ -254,6 +255,8 @@ export class Slice {
     }
     if (this.isUnjailed) await addImages({ home, user: this.user }, this.#options.images, spec.entities)
     if (this.#hasUnpacked) await provideUnpacked(this.#options, spec.entities)
+    const { log } = this.#options
+    await provideBinds({ pid: this.pid, user: this.user, daemon: join(home, 'daemon'), log }, spec.entities)
     this.#spec = spec
     await this.#request('configure', spec)
   }

@@ -1,5 +1,5 @@
 /** Gives slices the unpacked layers of this host. A slice that lacks them unpacks its images itself, which only takes longer. */
-import { closeSync, existsSync, openSync } from 'node:fs'
+import { closeSync, existsSync, openSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import { errorData } from '#core/base/errors.ts'
 import type { Log } from '#core/base/log.ts'
@@ -9,8 +9,7 @@ import { canShareLayers, type UnpackedLayers } from '#images/layers/unpacked.ts'
 import { childrenOf } from '#process/children.ts'
 import { usersDescriptor } from '#process/ids/user-namespace.ts'
 import { unpackedMount } from '#slice/contract.ts'
-import { attachMount } from '#syscalls/jails/enter.ts'
-import { openIdmapped } from '#syscalls/jails/idmapped-mount.ts'
+import { attachMount, openBind } from '#syscalls/jails/enter.ts'
 
 interface Parts {
   readonly images: string
@@ -27,7 +26,11 @@ export function mountUnpacked({ unpacked, log }: Parts, jail: number): boolean {
   using opened = new DisposableStack()
   try {
     const users = opened.adopt(openSync(`/proc/${childrenOf(jail)[0]}/fd/${usersDescriptor}`, 'r'), closeSync)
-    attachMount(jail, opened.adopt(openIdmapped(unpacked.folderFor(null), users), closeSync), unpackedMount)
+    attachMount(
+      jail,
+      opened.adopt(openBind(realpathSync(unpacked.folderFor(null)), true, users), closeSync),
+      unpackedMount
+    )
     return true
   } catch (error: unknown) {
     log.debug('layers not mounted', { error: errorData(error).message })

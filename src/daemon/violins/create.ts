@@ -26,6 +26,7 @@ import { Sessions } from './sessions.ts'
 import { Topologies } from './topologies.ts'
 import { TrashCommands } from './trash-commands.ts'
 import { Volumes } from './volumes.ts'
+import type { Binds } from '../files/binds.ts'
 
 interface Needs
   extends
@@ -33,6 +34,7 @@ interface Needs
     Pick<Status, 'violins' | 'statuses' | 'waiting' | 'pointers'>,
     Pick<Files, 'keptFiles' | 'storedVolumes' | 'logs' | 'renewals' | 'trashForecast' | 'trashRequests'> {
   readonly doors: Doors
+  readonly binds: Binds
   readonly images: Images
   readonly loads: Loads
   readonly reconciler: ServerParts['reconciler']
@@ -102,6 +104,9 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
       'capture' in request ? capture(sessionParts, request) : session(sessionParts, request),
     logs: (request) => readLogs({ ...sessionParts, logs: needs.logs }, request),
     volumes: (request) => volumes.list(request),
+    checkBinds: async ({ folders }) => ({
+      problems: await Array.fromAsync(folders, (one) => needs.binds.problemOf(one))
+    }),
     removeVolumes: (request) => volumes.remove(request),
     trash: (request) => trash.onAllHosts({ ...request, action: 'list' }),
     forecastTrash: (request) => trash.forecast(request),

@@ -39,6 +39,8 @@ import {
   renewSlices
 } from './renew-slices.ts'
 import { draftVersion } from './version-draft.ts'
+import { type BindGrant, noGrant } from '#core/files/bind-grants.ts'
+import type { Binds } from '../files/binds.ts'
 
 /**
  * Maximum number of other members that keep the deletion of a VIOLIN when its owner leaves the mesh. They pass the
@@ -48,12 +50,14 @@ const maxDeletionHolders = 3
 
 interface Parts extends PlannerParts, RenewalParts, HostParts<'store' | 'eventLog'> {
   readonly waiting: StateWaiter
+  readonly binds: Binds
 }
 
 /** A plan with the results of its dry run. */
 interface Tried extends Planned, Forecast {
   /** The spec to sign. */
   readonly next: Spec
+  readonly grant: BindGrant
 }
 
 export class Topologies {
@@ -254,8 +258,10 @@ export class Topologies {
         if (existing !== null && isDeepEqual(existing.spec, spec)) {
           await this.#parts.doors.agreed.set(existing.id, spec.entities)
           await this.#inputs.remember(existing.id, planned)
+          await this.#parts.binds.set(existing.id, planned.grant)
           return { planned, violin: this.#editor.acknowledge(existing) }
         }
+        if (existing !== null) await this.#parts.binds.prepare(existing.id, planned.grant)
         if (
           existing === null
             ? this.#planner.findExisting(topology.name) !== null
@@ -266,6 +272,7 @@ export class Topologies {
           spec,
           ended: null
         })
+        await this.#parts.binds.set(violin.id, planned.grant)
         await this.#parts.doors.agreed.set(violin.id, spec.entities)
         const others = new Set(
           existing === null || update ? [] : this.#defined.others(existing).map(({ name }) => name)
@@ -315,11 +322,12 @@ export class Topologies {
     const existing = this.#planner.findExisting(topology.name)
     this.#editor.assertOwnerValid(existing)
     const planned = await this.#planner.resolve(opened, existing, update)
+    const grant = this.#parts.binds.grantFor(existing?.id, topology, planned.loaded)
     const next = await this.#nextSpec(topology, planned, update)
     const afterMoves = { spec: withoutFormerHosts(next), loaded: withoutFormerHosts(planned.loaded) }
     const forecast = await this.#parts.dryRuns.ofVersion({ ...planned, ...afterMoves }, topology.labFolder)
     const warnings = [...forecast.displaced, ...planned.warnings, ...forecast.warnings]
-    return { ...planned, ...forecast, warnings, next }
+    return { ...planned, ...forecast, warnings, next, grant }
   }
 
   /**
@@ -342,6 +350,7 @@ export class Topologies {
       await this.#defined.update(end, () => false)
       await this.#inputs.forget(end.id)
       await this.labs.forget(end.id)
+      await this.#parts.binds.set(end.id, noGrant)
       await this.#parts.doors.agreed.set(end.id, [])
       await this.#checks.update(end.id, undefined)
       return { violin, deletionHolders, end }

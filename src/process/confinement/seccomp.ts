@@ -61,16 +61,17 @@ const architectures: Readonly<Record<string, Architecture>> = {
 }
 
 /** Operations of classic BPF (linux/bpf_common.h). */
-const load = 0x20
-const jumpIfEqual = 0x15
+export const load = 0x20
+export const jumpIfEqual = 0x15
 const jumpIfAtLeast = 0x35
-const end = 0x06
+export const end = 0x06
 /** Offsets in struct seccomp_data. */
-const numberAt = 0
+export const numberAt = 0
 const architectureAt = 4
-const firstArgumentAt = 16
-const allow = 0x7fff0000
-const failWithEnosys = 0x00050000 | 38
+export const argumentAt = (index: number): number => 16 + 8 * index
+export const allow = 0x7fff0000
+export const failWith = (errno: number): number => 0x00050000 | errno
+const ENOSYS = 38
 /** System calls of the x32 interface, which have other numbers. */
 const firstX32 = 0x40000000
 /** Sockets to the hypervisor and other virtual machines, which no network namespace contains. */
@@ -93,10 +94,10 @@ export function systemCallFilter(architecture: string): Uint8Array | null {
     [load, 0, 0, numberAt],
     ...checks.map(([code, value], index): Instruction => [code, last - index - 4, 0, value]),
     [jumpIfEqual, 0, 2, known.socket],
-    [load, 0, 0, firstArgumentAt],
+    [load, 0, 0, argumentAt(0)],
     [jumpIfEqual, 1, 0, AF_VSOCK],
     [end, 0, 0, allow],
-    [end, 0, 0, failWithEnosys]
+    [end, 0, 0, failWith(ENOSYS)]
   ]
   return encodeFilter(program)
 }

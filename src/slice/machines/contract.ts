@@ -61,6 +61,8 @@ export interface MachineSetup {
   readonly shared?: readonly string[]
   /** The folder or disk for each of the entity's volumes, in the order of `volumesOf`. */
   readonly volumes?: readonly string[]
+  /** The mount for each of the entity's `binds`. */
+  readonly binds?: readonly string[]
   /**
    * Called when the files are in place, unless the machine starts from `saved`. The machine serves sessions meanwhile. Its programs
    * start when this resolves, with warnings.

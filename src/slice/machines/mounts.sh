@@ -27,6 +27,7 @@ fill_volume() {
   local mount="$1" path="$2" entry
   local draft="$mount/draft-$machine" copy="$mount/copy-$machine"
   shift 2
+  [ ! -L "$mount/$data" ]
   mkdir -p "$mount/$data"
   if [ -d "$path" ] && [ ! -d "$copy" ] && [ -z "$(find "$mount/$data" -mindepth 1 | head -n 1)" ]; then
     rm -rf "$draft"
@@ -41,6 +42,13 @@ fill_volume() {
   chmod "$(stat -c %a "$copy")" "$mount/$data"
   find "$copy" -mindepth 1 -maxdepth 1 -exec sh -c 'mv -n "$@" "$0"' "$mount/$data" {} +
   rm -rf "$copy"
+}
+
+# adopt_if_empty FOLDER USER gives an empty folder of root to a user.
+adopt_if_empty() {
+  [ -z "$(find "$1" -mindepth 1 | head -n 1)" ] && [ "$(stat -c %u "$1")" = 0 ] || return 0
+  # The start of the program reports an unknown user.
+  chown "$2" "$1" 2>/dev/null || :
 }
 
 # cover SOURCE PATH mounts a file or a folder, and creates its mount point.

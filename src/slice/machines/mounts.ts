@@ -1,4 +1,4 @@
-/** The commands (`sh -e`, with busybox) that mount the volumes, shared folders and tmpfs of a machine, for all drivers. */
+/** The commands (`sh -e`, with busybox) that mount the volumes, binds, shared folders and tmpfs of a machine, for all drivers. */
 import { quote, withVariables } from '#core/base/shell.ts'
 import { isInstalled } from '#core/files/corrections.ts'
 import { isNamespace } from '#core/spec/drivers.ts'
@@ -8,6 +8,7 @@ import { type SpecVolume, volumesOf } from '#core/spec/volumes.ts'
 import { readShellFile } from '#process/shell-file.ts'
 import { volumeData } from '../shared-name.ts'
 import type { MachineSetup } from './contract.ts'
+import { boundFoldersOf } from '#core/spec/binds.ts'
 
 /** Folder of the mounts during the start. /dev is in memory and outside of the overlay of `keep:`. */
 export const startMounts = '/dev/violin'
@@ -22,6 +23,10 @@ export function volumeMount(index: number): string {
   return `${startMounts}/volume${index}`
 }
 
+export function bindMount(index: number): string {
+  return `${startMounts}/bind${index}`
+}
+
 /** Returns the paths of the volumes that a virtual machine gets as disks, in the order in which it mounts them. */
 export function volumeDisks({ entity, volumes = [] }: Pick<MachineSetup, 'entity' | 'volumes'>): string[] {
   const all = volumesOf(entity)
@@ -34,12 +39,13 @@ function isBelow(path: string, folder: string): boolean {
 
 /** Returns the commands that follow the installation of files. They empty {@link startMounts} of these mounts. */
 export function mountCommands(entity: SpecEntity): string[] {
-  const { shared = [], volumes = [], container = {} } = entity
+  const { shared = [], volumes = [], binds = [], container = {} } = entity
   const tmpfs = (container.tmpfs ?? []).map(parseTmpfs)
-  if (shared.length + volumes.length + tmpfs.length === 0) return []
+  if (shared.length + volumes.length + binds.length + tmpfs.length === 0) return []
   const all = volumesOf(entity)
   const mountOf = ({ name }: SpecVolume): string => volumeMount(all.findIndex((one) => one.name === name))
-  const isInVolume = (path: string): boolean => [...volumes, ...tmpfs].some((one) => isBelow(path, one.path))
+  const isInVolume = (path: string): boolean =>
+    [...volumes, ...binds, ...tmpfs].some((one) => isBelow(path, one.path))
   const files = entity.files.flatMap((file) => (isInstalled(file) && isInVolume(file.path) ? file.path : []))
   const folders = (container.volumes ?? []).filter((folder) =>
     shared.some(({ path }) => isBelow(folder, path))
@@ -55,6 +61,7 @@ export function mountCommands(entity: SpecEntity): string[] {
       path: one.path,
       command: `cover ${mountOf(one)}/${volumeData} ${quote(one.path)}`
     })),
+    ...binds.map(({ path }, index) => ({ path, command: `cover ${bindMount(index)} ${quote(path)}` })),
     ...tmpfs.map(({ path, options }) => ({
       path,
       command: `mount_tmpfs ${quote(path)} ${quote(['', ...options].join())}`
@@ -63,6 +70,7 @@ export function mountCommands(entity: SpecEntity): string[] {
   ]
   const sources = [
     ...shared.map((_, index) => sharedMount(index)),
+    ...binds.map((_, index) => bindMount(index)),
     ...all.map(mountOf),
     ...asides.map(({ aside }) => aside)
   ]
@@ -71,11 +79,21 @@ export function mountCommands(entity: SpecEntity): string[] {
       .filter(({ format }) => format === 'disk')
       .map((one, number) => `attach_disk ${number} ${mountOf(one)}`),
     ...volumes.flatMap((one) => fillCommands(entity, one, mountOf(one), files)),
+    ...adoptCommands(entity),
     ...asides.map(({ path, aside }) => `cover ${quote(path)} ${aside}`),
     ...mounts.toSorted((a, b) => a.path.length - b.path.length).map(({ command }) => command),
     ...sources.map((source) => `umount -l ${source}`),
     ...asides.map(({ aside }) => `[ -d ${aside} ] || rm ${aside}`)
   ]
+}
+
+/** The user of the program must be able to fill a new folder. */
+function adoptCommands(entity: SpecEntity): string[] {
+  const user = entity.users === true ? entity.container?.user : undefined
+  if (user === undefined) return []
+  return boundFoldersOf(entity).flatMap(({ isReadOnly }, index) =>
+    isReadOnly ? [] : `adopt_if_empty ${bindMount(index)} ${quote(user)}`
+  )
 }
 
 function fillCommands(

@@ -7,6 +7,7 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import { volumesOf } from '#core/spec/volumes.ts'
 import type { MachineSetup } from './contract.ts'
 import {
+  bindMount,
   mountCommands,
   mountFunctions,
   protectCommands,
@@ -39,13 +40,16 @@ export function hostFolders({
   contents,
   shared = [],
   volumes = [],
+  binds = [],
   bindStore
 }: MachineSetup): HostFolder[] {
   const own = contents !== undefined && hasStoredFiles(entity) ? [contents] : []
   // A virtual machine has its bind store as a disk.
-  const binds = bindStore !== undefined && isNamespace(entity) ? [bindStore] : []
+  const store = bindStore !== undefined && isNamespace(entity) ? [bindStore] : []
   return [
-    ...binds.map((source) => ({ source, target: bindStoreMount, isWritable: true })),
+    ...store.map((source) => ({ source, target: bindStoreMount, isWritable: true })),
+    // The daemon has made its own mount read-only, so that root of the machine cannot undo that.
+    ...binds.map((source, index) => ({ source, target: bindMount(index), isWritable: true })),
     ...own.map((source) => ({ source, target: contentsMount, isWritable: false })),
     ...shared.map((source, index) => ({ source, target: sharedMount(index), isWritable: true })),
     ...volumes.flatMap((source, index) =>

@@ -1,10 +1,13 @@
-/** The volumes in the kept folder of a slice. The daemon provides them (daemon/files/kept-files.ts), and machines fill them (mounts.sh). */
-import { lstatSync, renameSync } from 'node:fs'
+/** The volumes and binds of a slice. The daemon provides them (daemon/files/kept-files.ts), and machines fill them (mounts.sh). */
+import { existsSync, lstatSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
-import { keptName } from '#core/spec/spec.ts'
+import { keptName, type SpecEntity } from '#core/spec/spec.ts'
 import { type SpecVolume, volumeKey } from '#core/spec/volumes.ts'
 import { syncPath } from '#process/durable.ts'
 import { sharedNameOf, volumeData } from '../shared-name.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { boundFoldersOf } from '#core/spec/binds.ts'
+import { bindName } from '../bind-name.ts'
 
 /** Returns the name of a volume's folder or disk. */
 export function volumeEntry({ name, since }: SpecVolume): string {
@@ -20,4 +23,13 @@ export async function takeSharedFolder(kept: string, volume: SpecVolume): Promis
   if (!exists(source) || exists(join(folder, volumeData))) return
   renameSync(source, join(folder, volumeData))
   await Promise.all([syncPath(folder), syncPath(kept)])
+}
+
+/** Returns the mount of each bind of a machine, below the folder `mounts`. Throws ViolinError `boot-failed`. */
+export function findBinds(mounts: string, entity: SpecEntity): string[] {
+  return boundFoldersOf(entity).map((bind) => {
+    const path = join(mounts, bindName(bind, entity))
+    if (existsSync(path)) return path
+    throw new ViolinError('boot-failed', `its host cannot mount ${bind.folder}`, 'run `violin up` again')
+  })
 }

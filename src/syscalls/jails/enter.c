@@ -42,6 +42,13 @@ struct settings {
     const char *jail_proc;
 };
 
+/* `attributes` is a struct mount_attr, which older headers lack. */
+struct bind {
+    const char *folder;
+    const void *attributes;
+};
+enum { mount_attributes_bytes = 32 };
+
 typedef int open_function(int folder, const char *path, int flags);
 
 static int child(void *argument)
@@ -196,6 +203,25 @@ static int build_sysfs(const struct task *task)
     return syscall(SYS_open_tree, AT_FDCWD, "view", OPEN_TREE_CLONE | AT_RECURSIVE | O_CLOEXEC);
 }
 
+/* An ordinary user has the right to copy a mount only in namespaces of its own, which end with the child. */
+static int copy_mounts(const struct task *task)
+{
+    const struct bind *bind = task->data;
+    const int whole = AT_EMPTY_PATH | AT_RECURSIVE;
+    struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_CLOEXEC, .resolve = RESOLVE_NO_SYMLINKS};
+    if (getuid() != 0 && unshare(CLONE_NEWUSER | CLONE_NEWNS))
+        return -1;
+    int folder = syscall(SYS_openat2, AT_FDCWD, bind->folder, &how, sizeof how);
+    if (folder < 0)
+        return -1;
+    int copy = syscall(SYS_open_tree, folder, "", whole | OPEN_TREE_CLONE | O_CLOEXEC);
+    close(folder);
+    if (copy < 0 || !syscall(SYS_mount_setattr, copy, "", whole, bind->attributes, mount_attributes_bytes))
+        return copy;
+    close(copy);
+    return -1;
+}
+
 static int move(const struct task *task)
 {
     return fchdir(task->argument) ? -1 : mount(".", task->data, 0, MS_MOVE, 0);
@@ -226,6 +252,12 @@ int open_tun_device(int users, int network)
 int open_sysfs(int users, int network)
 {
     return run((struct task){users, network, build_sysfs, 0, -1, 0});
+}
+
+int open_bind(const char *folder, const void *attributes)
+{
+    struct bind bind = {folder, attributes};
+    return run((struct task){-1, -1, copy_mounts, &bind, -1, 0});
 }
 
 int attach_mount(int users, int mounts, int detached, const char *path)

@@ -20,7 +20,10 @@ const settingsCall = library?.func(
 const tunCall = library?.func('int open_tun_device(int users, int network)')
 const sysfsCall = library?.func('int open_sysfs(int users, int network)')
 const mountCall = library?.func('int attach_mount(int users, int mounts, int detached, const char *path)')
+const bindCall = library?.func('int open_bind(const char *folder, const void *attributes)')
 const SOCK_RAW = 3
+const MOUNT_ATTR = { RDONLY: 1n, NOSUID_NODEV: 6n, IDMAP: 0x100000n } as const
+const MS_PRIVATE = 0x40000n
 
 /** False on processors without a compiled enter.c. */
 export const canEnter: boolean = library !== null
@@ -72,6 +75,18 @@ export function writeNetworkSettings(
     settingsCall?.(users, network, Buffer.from(`${list}\0`), differed, jailProc)
   )
   return settings.map((_, index) => differed[index] === 1)
+}
+
+/**
+ * Returns a detached mount of a folder and of the mounts in it, without devices and set-ID programs. Fails if the path has a
+ * link. Only root can give `users`: each id of the disk then is that id of this user namespace (mount_setattr(2)).
+ */
+export function openBind(folder: string, isReadOnly: boolean, users: number | null): number {
+  const flags =
+    MOUNT_ATTR.NOSUID_NODEV | (isReadOnly ? MOUNT_ATTR.RDONLY : 0n) | (users === null ? 0n : MOUNT_ATTR.IDMAP)
+  // struct mount_attr {attr_set, attr_clr, propagation, userns_fd}
+  const attributes = BigUint64Array.of(flags, 0n, MS_PRIVATE, BigInt(users ?? 0))
+  return resultOf(`mount ${folder}`, bindCall?.(folder, attributes))
 }
 
 /** Attaches a detached mount at a path in the mount namespace of a process. */

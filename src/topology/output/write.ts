@@ -160,9 +160,7 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, output: Output)
     image: image === tinyImage.name && click === undefined ? undefined : image,
     alias: entity.aliases ?? entity.alias,
     ...writeWords(containerWords, container),
-    ...(entity.volumes && {
-      volumes: Object.fromEntries(entity.volumes.map((one) => [one.path, one.name ?? '']))
-    }),
+    ...((entity.volumes ?? entity.binds) && { volumes: volumeMap(entity) }),
     memory: limitsPrograms(entity) || entity.isMemoryStated ? `${memoryMiB}M` : undefined,
     ...writeWords(entityWords, entity),
     nat: nat === undefined || natKind === undefined ? nat : { outside: nat, kind: natKind },
@@ -176,6 +174,13 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, output: Output)
     shared: entity.shared && Object.fromEntries(entity.shared.map((one) => [one.path, fileFolder(one)])),
     run
   })
+}
+
+function volumeMap({ volumes = [], binds = [] }: TopologyEntity): Record<string, string> {
+  return Object.fromEntries([
+    ...volumes.map(({ path, name = '' }) => [path, name] as const),
+    ...binds.map(({ path, folder }) => [path, folder] as const)
+  ])
 }
 
 function fileFolder({ source, archive }: SharedFolder): FileFolder {

@@ -67,7 +67,7 @@ test('`plan` names inherited variables, and shows none of their values', async (
 })
 
 for (const driver of ['netns', 'uml'])
-  test(`volumes survive an edit of the source, and \`plan\` names the files that it discards: ${driver}`, async () => {
+  test(`volumes survive an edit of the source, which restarts only a service with a copy: ${driver}`, async () => {
     const text = `services:
   a: { ${idle}, volumes: ["./src:/app", "/app/modules", "./data:/data", "both:/both"] }
   b: { ${idle}, volumes: ["both:/other"] }
@@ -81,7 +81,8 @@ volumes: { both: {} }`
     )
     assert.equal(await sh(`${driver}/b`, 'cat /other/b'), 'both/b')
     writeFiles(folder, { 'src/main': 'two' })
-    assert.match((await violin(['plan', folder])).stdout, /\/app/)
+    const { stdout } = await violin(['plan', folder])
+    assert.equal(stdout.includes('/app'), driver === 'uml')
     await up()
     assert.equal(
       await sh(`${driver}/a`, 'cat /app/main /app/modules/m /data/d /both/b'),
@@ -89,7 +90,8 @@ volumes: { both: {} }`
     )
     assert.equal(await sh(`${driver}/b`, 'cat /other/b'), 'both/b')
     writeFiles(folder, { 'compose.yaml': text.replace('./data:/data', './data:/moved') })
-    refused(await attempt(['up', folder]), /the folder data would lose the files that it has in \/data of a/)
+    await up()
+    assert.equal(await sh(`${driver}/a`, 'cat /moved/d'), 'data/d')
     await violin(['down', folder, '--yes'])
   })
 

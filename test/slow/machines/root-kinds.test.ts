@@ -41,7 +41,7 @@ const expected =
 
 async function start(kind: RootKind, copy?: IncomingCopy) {
   using image = await prepareRoot(store.folderOf(hash), false, mkdtempSync(join(work, 'machine-')), kind)
-  const options = { name: 'a', hostname: 'a', memoryMiB: 64, limitMiB: null, tools, memory: null }
+  const options = { name: 'a', hostname: 'a', memoryMiB: 64, limitMiB: null, tools, memory: null, filter: '' }
   const jail = await startJail(
     { ...options, image, copy: copy?.content },
     copy && ((staged) => receiveUpper(staged, copy, false))

@@ -7,6 +7,7 @@ import { testedDrivers } from '../../support/drivers.ts'
 import { nearMs, refused } from '../../support/world.ts'
 import { idle, importApp, Project } from '../compose/volume-project.ts'
 import { unpackRelease, upgrade } from './release.ts'
+import { writeFiles } from '../../daemon/up.ts'
 
 const release = unpackRelease()
 after(() => release[Symbol.dispose]())
@@ -26,6 +27,7 @@ async function oldProject(lab: Lab, driver: string): Promise<Project> {
   await lab.foundMesh()
   await importApp(home, '1')
   const project = new Project(home, 'shop', driver)
+  writeFiles(project.folder, { 'filled/file': '' })
   await project.up(services(1))
   await project.sh('db', write)
   return project
@@ -41,6 +43,9 @@ for (const driver of testedDrivers)
     refused(await project.tryUp(services(1), '--update'), /cannot return to the checkpoint early/)
     await home.violin('checkpoint', 'shop', 'early', '--delete', '--yes')
     refused(await project.tryUp(services(1)), /has no volumes and mounts.*--update/s)
+    const lost = /db would lose the files that it keeps in/
+    refused(await project.tryUp(services(1).replace('rows:/data', 'rows:/moved'), '--update'), lost)
+    refused(await project.tryUp(services(1).replace('./missing', './filled'), '--update'), lost)
     await project.up(services(2), '--update')
     assert.equal(await project.sh('db', `${read} /declared/file; touch /scratch`), `${written}\ndeclared`)
     await project.up(services(3))
@@ -57,7 +62,8 @@ test('a root in the trash fills the volumes of its service again', async () => {
   const project = await oldProject(lab, 'netns')
   await project.down()
   await upgrade(home)
-  await project.up(services(1))
+  // A mount of the folder would hide the files of the root.
+  await project.up(services(1).replace('./missing:', ''))
   const { items } = (await home.json('trash', 'list')) as TrashList
   await home.violin(
     'trash',
@@ -77,4 +83,22 @@ test('a host of the previous release gets no machine with a volume', async () =>
     await lab.host('home').runViolin(['up', '-'], { input }),
     /old, which runs release 0\.6\.0, which has no volumes/
   )
+})
+
+test('a service without volumes keeps its root, and its copy of a bind', async () => {
+  await using lab = await Lab.create([{ name: 'home', delayMs: nearMs }])
+  const home = lab.host('home')
+  home.program = release.program
+  await lab.foundMesh()
+  await importApp(home, '1')
+  const project = new Project(home, 'shop', 'netns')
+  writeFiles(project.folder, { 'site/page': 'page' })
+  const text = `services: { web: { ${idle}, volumes: ['./site:/site'] } }`
+  await project.up(text)
+  await project.sh('web', 'echo upload >/site/upload; echo note >/note; : >/run/first')
+  await upgrade(home)
+  refused(await project.tryUp(text), /--update/)
+  await project.sh('web', 'ls /run/first')
+  assert.match(await project.up(text, '--update'), /web may have written there/)
+  assert.equal(await project.sh('web', 'cat /site/upload /note'), 'upload\nnote')
 })

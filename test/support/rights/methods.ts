@@ -146,6 +146,7 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
   },
   'own host': {
     volumes: ({ api }) => api.volumes({}),
+    checkBinds: ({ api }) => api.checkBinds({ folders: [] }),
     removeVolumes: ({ api }) => all(api.removeVolumes({ violin: 'none' })),
     ...withoutFields('about', 'folder', 'hosts', 'checkNetwork', 'invites', 'reloadSettings'),
     ...withoutFields('storedState', 'restoredViolins', 'list', 'images', 'networks', 'exit', 'firewalls'),

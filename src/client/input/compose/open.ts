@@ -12,6 +12,7 @@ import type { FileAccess } from '#topology/files.ts'
 import type { Source } from '#topology/yaml/source.ts'
 import { readLocal } from '../../base/user-file.ts'
 import { UsedFiles } from '../used-files.ts'
+import { type BindUse, withMounts } from '#importer/formats/compose/binds.ts'
 
 export interface ComposeFile {
   readonly compose: Source
@@ -70,8 +71,11 @@ export class OpenProject {
   }
 
   /** Throws ViolinError with all problems of the file. With the `files` beside it, these include those of its topology. */
-  convert(options: ConvertOptions, files?: FileAccess): Converted {
-    const converted = convertProject(this.reader, this.project, options)
+  convert(
+    options: ConvertOptions & { readonly mounted?: readonly BindUse[] },
+    files?: FileAccess
+  ): Converted {
+    const converted = convertProject(this.reader, withMounts(this.project, options.mounted ?? []), options)
     if (files !== undefined) checkTopology(this.reader, converted, files)
     const [first, ...others] = this.reader.problems
     if (first !== undefined) throw others.length === 0 ? first : new SeveralErrors([first, ...others])

@@ -14,14 +14,15 @@ import type { FileAccess } from '#topology/files.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { reportFileNote } from '../file-notes.ts'
 import type { ConfirmOutside, UsedFiles } from '../used-files.ts'
+import { type BindSituation, createFolders, ProjectBinds } from './binds.ts'
+import { assertFormerVolumesStay } from './former-volumes.ts'
 import { type ComposeFile, OpenProject } from './open.ts'
 import { withPermittedPorts } from './permitted-ports.ts'
 
 /** The name under which the topology has the files that the conversion adds. */
 const filesFolder = '.violin'
 const maxNamed = 3
-const differences =
-  'services have no Internet and no DNS server, and binds are copies; see docs/guides/from-compose.md'
+const differences = 'services have no Internet and no DNS server; see docs/guides/from-compose.md'
 
 export interface ComposeOptions {
   readonly variables?: ReadonlyMap<string, string>
@@ -30,6 +31,10 @@ export interface ComposeOptions {
   readonly daemon?: () => Promise<Service>
   /** Absent: the caller sends no file to a host. */
   readonly confirmOutside?: ConfirmOutside
+  /** Binds are the user's folders where this host can mount them; absent: they are private copies. */
+  readonly mountsBinds?: true
+  /** Gets the outside folders that services would write; absent: these are copies. */
+  readonly confirmWrites?: ConfirmOutside
   /** Gets the names of the variables that the file takes from the environment. */
   readonly onInherited?: (names: readonly string[]) => void
   /** A program asks for its ports, because a temporary host moves them again. */
@@ -59,7 +64,12 @@ export async function readCompose(
   const open = new OpenProject(file, options.variables)
   const places = { base: file.folder, filesFolder }
   const beside = parts.readBeside(file.folder, open.used)
-  const trial = open.convert({ ...places, host: null, driverOf: () => driver ?? 'uml' }, beside)
+  const binds = options.mountsBinds && new ProjectBinds(open, options.confirmWrites)
+  const likely = binds?.likely(() => driver ?? 'netns') ?? []
+  const trial = open.convert(
+    { ...places, host: null, driverOf: () => driver ?? 'uml', mounted: likely },
+    beside
+  )
   const name = parts.name ?? open.project.name
   for (const note of open.notes) reportFileNote(note)
   options.onInherited?.([...open.reader.inherited].toSorted())
@@ -75,7 +85,10 @@ export async function readCompose(
   await open.used.permit(name, options.confirmOutside)
 
   const service = await daemon()
-  const converted = open.convert({ ...places, ...(await placementOf(service, name, driver)) })
+  const situation = await situationOf(service, name, driver)
+  const mounted = (await binds?.choose(situation)) ?? []
+  const converted = open.convert({ ...places, ...situation, mounted })
+  for (const note of open.notes) reportFileNote(note)
   const { builds, content, anyPorts } = converted
   const images = [...new Set(entities.map(({ image }) => image))].filter(looksLikeReference)
   await prepareImages?.(
@@ -88,6 +101,10 @@ export async function readCompose(
     missing.length === 0
       ? await parts.parse(text, parseOptionsOf(converted))
       : withStandIns(parseTopology(text, parseOptionsOf(converted)), missing)
+  assertFormerVolumesStay(situation.running, topology)
+  // A folder that is a copy after all can have links to further files.
+  await open.used.permit(name, options.confirmOutside)
+  if (prepareImages !== undefined) createFolders(mounted)
   if (prepareImages === undefined && builds.length > 0 && missing.length === 0)
     reportFileNote('only `up` builds, so this plan does not show changes of a build context')
   const permitted = await withPermittedPorts(service, { ...topology, name }, anyPorts)
@@ -96,6 +113,7 @@ export async function readCompose(
     ...permitted.topology,
     // So a project of the same name in another folder does not replace this one unasked.
     ...(file.origin !== 'text' && { labFolder: file.folder }),
+    ...(mounted.length > 0 && { grantsBinds: true }),
     ...(open.reader.hasSecrets && { hidesValues: true })
   }
 }
@@ -107,11 +125,11 @@ function withAddedFiles(beside: Required<Omit<FileAccess, 'onFiles'>>, { storage
   }
 }
 
-async function placementOf(
+async function situationOf(
   service: Service,
   name: string,
   chosen: MachineDriver | undefined
-): Promise<Pick<ConvertOptions, 'host' | 'driverOf'>> {
+): Promise<BindSituation> {
   const [hosts, running] = await Promise.all([service.hosts({}), runningTopology(service, name)])
   const self = hosts.find((host) => host.self)
   if (running === null) reportFileNote(differences)
@@ -126,7 +144,7 @@ async function placementOf(
     )
     return chosen ?? serviceDriver(former, candidates, isShared)
   }
-  return { host: self?.id ?? null, driverOf }
+  return { service, name, running, host: self?.id ?? null, hostName: self?.name, driverOf }
 }
 
 async function hasOtherOwner(service: Service, name: string, self: string): Promise<boolean> {

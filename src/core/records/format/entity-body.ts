@@ -45,7 +45,7 @@ import { anyExit } from '../../networks/exits.ts'
 import { readOperationId } from './checkpoint-body.ts'
 import { readHostIndexes } from './host-list.ts'
 import { linkFromWire, linkToWire } from './link-body.ts'
-import { volumesFromWire, volumeToWire } from './volume-body.ts'
+import { bindsFromWire, volumesFromWire, volumeToWire } from './volume-body.ts'
 import { readMapWithWords, readWithoutNul, wordsToWire } from './words.ts'
 
 const entityKinds: readonly EntityKind[] = ['host', 'router', 'jetway']
@@ -79,6 +79,7 @@ const laterFields = [
   'keptAs',
   'keptUntilChange',
   'volumes',
+  'binds',
   'rollback',
   'fileSets',
   'hasArchives',
@@ -105,6 +106,7 @@ export function entityToWire(
     ...(entity.keptAs === undefined ? {} : { keptAs: entity.keptAs }),
     ...(entity.keptUntilChange === undefined ? {} : { keptUntilChange: true }),
     ...(entity.volumes === undefined ? {} : { volumes: entity.volumes.map(volumeToWire) }),
+    ...(entity.binds === undefined ? {} : { binds: entity.binds }),
     ...(entity.rollback === undefined ? {} : { rollback: entity.rollback }),
     ...(entity.fileSets === undefined ? {} : { fileSets: entity.fileSets.map((set) => unhex(set)) }),
     ...(entity.hasArchives === undefined ? {} : { hasArchives: true }),
@@ -202,6 +204,7 @@ export function entityFromWire(
       keptAs: readOptional(wire.keptAs ?? null, keptNamesFromWire),
       keptUntilChange: readBoolean(wire.keptUntilChange ?? false, 'keptUntilChange') || undefined,
       volumes: readOptional(wire.volumes ?? null, volumesFromWire),
+      binds: readOptional(wire.binds ?? null, bindsFromWire),
       rollback: readOptional(wire.rollback ?? null, readOperationId),
       stopped: stopped || undefined,
       waitsFor: stopped ? awaited?.split(' ') : undefined,

@@ -1,4 +1,4 @@
-/** Encodes the mounts of volumes in a VIOLIN's record. */
+/** Encodes the mounts of volumes and binds in a VIOLIN's record. */
 import {
   MalformedDataError,
   readBytes,
@@ -12,6 +12,7 @@ import {
 import { hex, unhex } from '../../base/derive.ts'
 import { fromFields } from '../../base/fields.ts'
 import type { ViolinId } from '../../base/ids.ts'
+import { type Bind, isBindFolder, maxBindFolder } from '../../spec/binds.ts'
 import { specLimits } from '../../spec/limits.ts'
 import { readPath } from '../../spec/stored-files.ts'
 import {
@@ -94,4 +95,14 @@ function readOrigin(value: unknown): NonNullable<SpecVolume['from']> {
 
 function readVersion(value: unknown): number {
   return readInteger(value, 'version of a volume', 1, Number.MAX_SAFE_INTEGER)
+}
+
+/** Throws {@link MalformedDataError}. */
+export function bindsFromWire(value: unknown): Bind[] {
+  return readList(value, 'binds', 1, maxVolumes).map((item) => {
+    const wire = readMap(item, 'bind', ['path', 'folder'])
+    const folder = readText(wire.folder, 'folder of a bind', maxBindFolder)
+    if (!isBindFolder(folder)) throw new MalformedDataError('the folder of a bind is not valid')
+    return { path: readPath(wire.path), folder }
+  })
 }

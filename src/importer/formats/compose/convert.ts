@@ -1,11 +1,10 @@
 /** Converts a Compose project to the content of a topology file. */
-import type { MachineDriver } from '#core/spec/drivers.ts'
 import { referenceRemedy } from '#core/spec/image-reference.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { programStatePath } from '#core/routing/config-paths.ts'
 import type { Written } from '#core/spec/word-types.ts'
 import type { ContainerSettings } from '#core/spec/words.ts'
-import type { FileEntity, FileNic, FileSettings, TopologyFile } from '#topology/schema.ts'
+import type { FileEntity, FileNic, TopologyFile } from '#topology/schema.ts'
 import type { Path } from '#topology/yaml/source.ts'
 import { imageReference } from '../../container.ts'
 import { contentOf, type Copied, Derived, type Draft, originOf, type Parts, withoutUnset } from './draft.ts'
@@ -13,6 +12,7 @@ import { extensionKey } from './extension.ts'
 import type { ImageBuild } from './image-build.ts'
 import { lansOf } from './lans.ts'
 import { readAliases, chooseNames, type Names } from './names.ts'
+import { Placing, type PlacingOptions } from './placing.ts'
 import type { Attachment, Port, Project, Service } from './project.ts'
 import type { ComposeReader } from './reader.ts'
 import { Storage, type StoragePlaces, type StorageWords } from './storage.ts'
@@ -22,12 +22,7 @@ const serviceMemoryMiB = 512
 const kernelMemoryMiB = 64
 const hasCompleted = `read state status _ <${programStatePath} && [ "$state $status" = "exited 0" ]`
 
-export interface ConvertOptions extends Pick<StoragePlaces, 'base' | 'filesFolder'> {
-  /** The host of the services that name none; null: the topology names none for them. */
-  readonly host: string | null
-  /** Returns the driver of a machine whose file names none. */
-  readonly driverOf: (machine: string, on: string | null | undefined) => MachineDriver
-}
+export interface ConvertOptions extends Pick<StoragePlaces, 'base' | 'filesFolder'>, PlacingOptions {}
 
 export interface Converted {
   /** The values from `x-violin:` are not checked yet. */
@@ -58,7 +53,7 @@ export function convertProject(reader: ComposeReader, project: Project, options:
 class Conversion {
   readonly #reader: ComposeReader
   readonly #project: Project
-  readonly #options: ConvertOptions
+  readonly #placing: Placing
   readonly #names: Names
   readonly #aliases: ReadonlyMap<Service, readonly string[]>
   readonly #storage: Storage
@@ -69,7 +64,7 @@ class Conversion {
   constructor(reader: ComposeReader, project: Project, options: ConvertOptions) {
     this.#reader = reader
     this.#project = project
-    this.#options = options
+    this.#placing = new Placing(project, options)
     const machines = project.services.reduce((sum, { replicas }) => sum + replicas, 0)
     if (machines > specLimits.entities)
       throw reader.source.errorAt(
@@ -82,8 +77,8 @@ class Conversion {
     const running = project.services.filter(({ replicas }) => replicas > 0)
     this.#storage = new Storage(reader, running, {
       ...options,
-      hostOf: (service) => this.#hostOf(service),
-      failsOver: (service) => this.#failsOver(service),
+      hostOf: (service) => this.#placing.hostOf(service),
+      failsOver: (service) => this.#placing.failsOver(service),
       project: project.name
     })
   }
@@ -127,34 +122,12 @@ class Conversion {
     return this.#names.machines.get(service) ?? []
   }
 
-  /** Returns a keyword that the user has written for a service, or for all machines. */
-  #written({ extension }: Service, word: keyof FileSettings): Copied | undefined {
-    return withValue(extension[word]) ?? withValue(this.#project.extension.defaults?.entries[word])
-  }
-
-  /** Such a service asks for other hosts, and can therefore have no kept files. */
-  #failsOver(service: Service): boolean {
-    return (
-      this.#written(service, 'restart')?.text === 'failover' ||
-      this.#written(service, 'snapshot') !== undefined
-    )
-  }
-
-  #hostOf(service: Service): string | null | undefined {
-    const { near, apart } = service.extension
-    const isPlaced = this.#failsOver(service) || near !== undefined || apart !== undefined
-    return this.#written(service, 'on')?.text ?? (isPlaced ? undefined : this.#options.host)
-  }
-
   #machineOf(service: Service, name: string): Draft<Machine> {
     const { path, extension } = service
     const { link, ...words } = extension
     const from = <T>(key: string, value: T): Derived<T> => new Derived([...path, key], value)
-    const on = this.#hostOf(service)
-    const driver =
-      this.#written(service, 'driver') ??
-      withValue(this.#project.extension.driver) ??
-      this.#options.driverOf(name, on)
+    const on = this.#placing.hostOf(service)
+    const driver = this.#placing.driverOf(service, name)
     const memory = memoryOf(service, typeof driver === 'string' ? driver : driver.text)
     const { files, shared, volumes, tmpfs, readOnly, permissions } = this.#storage.wordsOf(service)
     const env = this.#environmentOf(service, name)
@@ -163,9 +136,9 @@ class Conversion {
     const machine: Parts<Machine> = {
       image: from('image', this.#imageOf(service)),
       driver,
-      on: this.#written(service, 'on') ?? on,
-      keep: this.#written(service, 'keep') ?? (keeps && 'until-change'),
-      memory: this.#written(service, 'memory') ?? from('mem_limit', memory),
+      on: this.#placing.written(service, 'on') ?? on,
+      keep: this.#placing.written(service, 'keep') ?? (keeps && 'until-change'),
+      memory: this.#placing.written(service, 'memory') ?? from('mem_limit', memory),
       entrypoint: from('entrypoint', service.entrypoint),
       command: from('command', service.command),
       user: from('user', service.user),
@@ -228,9 +201,8 @@ class Conversion {
   }
 
   #keeps(service: Service, volumes: readonly string[]): boolean {
-    const written = this.#written(service, 'keep')
-    const keeps = written === undefined ? !this.#failsOver(service) : written.text !== 'false'
-    if (volumes.length > 0 && !keeps && this.#written(service, 'snapshot') === undefined)
+    const keeps = this.#placing.keeps(service)
+    if (volumes.length > 0 && !keeps && this.#placing.written(service, 'snapshot') === undefined)
       this.#reader.refuse(
         [...service.path, 'volumes'],
         `without \`keep:\`, ${service.name} would lose its volumes`,
@@ -336,11 +308,6 @@ function volumesWord(
   if (!keeps) return [...Object.keys(volumes), ...folders]
   const anonymous = folders.map(({ text = '', path }) => [text, new Derived(path, '')] as const)
   return { ...volumes, ...Object.fromEntries(anonymous), ...written?.entries }
-}
-
-/** Returns a keyword unless it has no value. */
-function withValue(word: Copied | undefined): Copied | undefined {
-  return word?.value === null ? undefined : word
 }
 
 function memoryOf({ memoryMiB }: Service, driver: string | undefined): string | undefined {

@@ -118,7 +118,7 @@ function volumeNameFor(folder: string): string {
 function refuseLive(reader: ComposeReader, source: string, path: Path): null {
   reader.refuse(
     path,
-    `${source} is a live part of the host, and a bind is only a copy`,
+    `${source} is a live part of the host, which no service gets`,
     'remove it, or give the service a profile to leave it out'
   )
   return null

@@ -92,5 +92,7 @@ export type Mount = {
   | { readonly kind: 'content'; readonly name: string; readonly content: string }
   /** It begins without files of the user. `name` null: it is anonymous. `bound`: the path of a bind. */
   | { readonly kind: 'volume'; readonly name: string | null; readonly bound?: string }
+  /** A folder that is mounted instead of copied. `folder`: the real path of `source`. */
+  | { readonly kind: 'bind'; readonly source: string; readonly folder: string }
   | { readonly kind: 'tmpfs'; readonly options: readonly string[] }
 )

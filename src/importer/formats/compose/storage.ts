@@ -84,7 +84,7 @@ export class Storage {
     const above = service.mounts.find(
       (other) => other.kind === 'folder' && mount.target.startsWith(`${other.target}/`)
     )
-    if (above !== undefined && mount.kind !== 'volume' && mount.kind !== 'tmpfs' && !isPartOf(mount, above))
+    if (above !== undefined && !['volume', 'bind', 'tmpfs'].includes(mount.kind) && !isPartOf(mount, above))
       this.#reader.refuse(
         mount.path,
         `${mount.target} is inside the bind ${above.target}, where only a volume or a tmpfs can be`,
@@ -101,6 +101,7 @@ export class Storage {
       const bind = bindOf(one)
       if (
         bind === null ||
+        (one.kind === 'bind' && mount.kind === 'bind') ||
         (other === service && service.replicas === 1) ||
         !(bind.isWritable || own.isWritable)
       )
@@ -141,6 +142,7 @@ export class Storage {
         words.files[target] = new Derived(path, this.#addFile(mount.name, mount.content))
       else if (mount.kind === 'volume')
         words.volumes[target] = new Derived(path, this.#volumeName(mount.name))
+      else if (mount.kind === 'bind') words.volumes[target] = new Derived(path, mount.folder)
       else if (mount.kind === 'tmpfs')
         words.tmpfs.push(new Derived(path, [target, mount.options.join()].filter(Boolean).join(':')))
       // Compose mounts the user's own file, which the service's user can usually read.
@@ -180,7 +182,9 @@ function bindOf(mount: Mount): { readonly source: string; readonly isWritable: b
 
 /** Returns whether a bound folder already has the source of a mount at its target. */
 function isPartOf(mount: Mount, above: Mount): boolean {
-  if (above.kind !== 'folder' || !('source' in mount) || !mount.target.startsWith(`${above.target}/`))
+  if (!('source' in mount) || !('source' in above) || !mount.target.startsWith(`${above.target}/`))
     return false
-  return mount.source === above.source + mount.target.slice(above.target.length)
+  if (mount.source !== above.source + mount.target.slice(above.target.length)) return false
+  // The host enforces `ro` for the whole of a mounted folder.
+  return above.kind === 'folder' || (mount.kind === 'file' && (above.isWritable || !mount.isWritable))
 }

@@ -1,12 +1,15 @@
 /*
- * `enter-jail PID FOLDER [LIST...] -- PROGRAM [ARGUMENT...]` runs a program in the namespaces of a process, and ends as that
- * program does. It first joins the control groups of the LISTs, and closes all descriptors but the standard streams.
+ * `enter-jail PID FOLDER FILTER [LIST...] -- PROGRAM [ARGUMENT...]` runs a program in the namespaces of a process, and ends as
+ * that program does. It first joins the control groups of the LISTs, and closes all descriptors but the standard streams.
+ * FILTER is empty, or a seccomp filter in hexadecimal digits. With an empty PID, the program only replaces this process.
  * The launcher of src/process/spawn.ts and nsenter(1) do the same, but take longer than most commands.
  * `npm run native` compiles this file; the library has an entry point and needs no other.
  */
 #include "../../../process/system-calls.h"
 
 #include <linux/fcntl.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 
 /* Of the sources, so that a test notices a program that was compiled from others. */
 const char source_hash[] = SOURCE_HASH;
@@ -92,6 +95,30 @@ static void enter_namespaces(const char *pid)
     }
 }
 
+static int value_of(char digit)
+{
+    return digit <= '9' ? digit - '0' : digit - 'a' + 10;
+}
+
+static void add_filter(const char *digits)
+{
+    struct sock_filter instructions[256];
+    u64 bytes = length_of(digits) / 2;
+    if (bytes == 0)
+        return;
+    check(bytes > sizeof instructions ? -E2BIG : 0, "read the filter", "");
+    for (u64 at = 0; at < bytes; at++)
+        ((unsigned char *)instructions)[at] = value_of(digits[2 * at]) << 4 | value_of(digits[2 * at + 1]);
+    struct sock_fprog filter = {bytes / sizeof *instructions, instructions};
+    check(sys(seccomp, SECCOMP_SET_MODE_FILTER, 0, &filter), "add the filter", "");
+}
+
+static _Noreturn void become(char **arguments, char **environment)
+{
+    long error = -sys(execve, *arguments, arguments, environment);
+    fail(error, "run ", *arguments, error == ENOENT ? 127 : 126);
+}
+
 static void end_as(int child)
 {
     int state = 0;
@@ -106,9 +133,14 @@ __attribute__((used)) static void run(long *stack)
 {
     char **arguments = (char **)(stack + 1), **environment = arguments + stack[0] + 1;
     const char *pid = arguments[1], *folder = arguments[2];
-    for (arguments += 3; **arguments != '-'; arguments++)
+    add_filter(arguments[3]);
+    for (arguments += 4; **arguments != '-'; arguments++)
         check(write_file(*arguments, "0"), "join ", *arguments);
     arguments++;
+    if (!*pid) {
+        close_other_descriptors();
+        become(arguments, environment);
+    }
     /* If memory runs out, the kernel kills the program before the slice and its virtual machines. */
     write_file("/proc/self/oom_score_adj", "800");
     /* Also closes the files that were just written. */
@@ -119,6 +151,5 @@ __attribute__((used)) static void run(long *stack)
     int child = check(sys(clone, SIGCHLD), "start ", *arguments);
     if (child > 0)
         end_as(child);
-    long error = -sys(execve, *arguments, arguments, environment);
-    fail(error, "run ", *arguments, error == ENOENT ? 127 : 126);
+    become(arguments, environment);
 }

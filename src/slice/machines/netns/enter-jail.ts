@@ -9,7 +9,7 @@ import {
   spawnWithoutFork
 } from '#process/spawn-without-fork.ts'
 
-const programPath = fileURLToPath(new URL(`enter-jail-${process.arch}.so`, import.meta.url))
+export const enterProgram: string = fileURLToPath(new URL(`enter-jail-${process.arch}.so`, import.meta.url))
 
 export interface JailEntrance {
   /** Process id of the jail's first process, as seen in this process's PID namespace. */
@@ -18,19 +18,21 @@ export interface JailEntrance {
   readonly nsenter: string | null
   /** Control groups of the programs in the jail. */
   readonly groups: readonly string[]
+  /** A further seccomp filter for these programs, in hexadecimal digits; empty: none. */
+  readonly filter: string
 }
 
 /** Runs a command in a folder of the jail. Throws the error of the system. */
 export function enterJail(
-  { pid, nsenter, groups }: JailEntrance,
+  { pid, nsenter, groups, filter }: JailEntrance,
   folder: string,
   argv: readonly string[],
   outputs: readonly number[],
   options: ChildOptions
 ): Child {
   if (nsenter === null) {
-    const args = [String(pid), folder, ...groups.map(memberList), '--', ...argv]
-    return spawnLauncher(programPath, args, outputs, options)
+    const args = [String(pid), folder, filter, ...groups.map(memberList), '--', ...argv]
+    return spawnLauncher(enterProgram, args, outputs, options)
   }
   const args = [
     ['--target', String(pid), '--user', '--mount', '--uts', '--ipc', '--net', '--pid', '--cgroup'],

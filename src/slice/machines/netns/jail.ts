@@ -11,6 +11,7 @@ import { inheritedUsers, inNewUsers, inUsers } from '#process/ids/user-namespace
 import { openPipe } from '#syscalls/files/pipe.ts'
 import { canEnter } from '#syscalls/jails/enter.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
+import { enterProgram } from './enter-jail.ts'
 import type { Jail } from './inside.ts'
 import { jailArguments, type JailOptions, stagingMount, toolsIn } from './root.ts'
 
@@ -35,7 +36,7 @@ export async function startJail(options: JailOptions, fillUpper?: FillUpper): Pr
   const enter = options.users ? withUsers() : []
   const [program, ...args] = [...enter, programPath('bwrap'), ...jailArguments(options)]
   const groups = limitMemory(options.name, options.limitMiB)
-  const init = spawnInit(groups, program as string, args, options.image !== null)
+  const init = spawnInit(groups, program as string, args, options)
   using descriptors = new DisposableStack()
   const openFolder = (pid: number, path: string): number =>
     descriptors.adopt(
@@ -75,6 +76,7 @@ export async function startJail(options: JailOptions, fillUpper?: FillUpper): Pr
       nsenter,
       entered,
       groups,
+      filter: options.filter,
       staging,
       ended: closed,
       kill,
@@ -103,11 +105,12 @@ function spawnInit(
   groups: readonly string[],
   program: string,
   args: readonly string[],
-  hasInput: boolean
+  { image, filter }: JailOptions
 ): Init {
   const pipes = [openPipe(), openPipe(), openPipe()]
-  const input = hasInput ? openPipe() : null
+  const input = image === null ? null : openPipe()
   const childEnds = pipes.map(({ write }) => write)
+  if (filter !== '') childEnds.push(openSync(enterProgram, 'r'))
   try {
     const child = spawnWithoutFork(
       groups,

@@ -62,6 +62,8 @@ import { hasSeed, noteSeed } from './kept-root.ts'
 import { needsDiskWatch } from '../full-disk.ts'
 import { reportProgram, watchDisk, watchProgram } from './watch.ts'
 import { filesAndBindsScript } from '../binds/script.ts'
+import { boundFoldersOf } from '#core/spec/binds.ts'
+import { bindFilter } from '#process/confinement/bind-filter.ts'
 
 /** Time for the start script, and for the entity's own `run` script. */
 const runTimeoutMs = 300_000
@@ -248,6 +250,7 @@ class NetnsMachine extends BaseMachine implements Machine {
       kept,
       sharedHosts: this.#names?.sharedFolder,
       folders: hostFolders(this.#setup),
+      filter: filterOf(entity),
       users,
       usr
     }
@@ -373,7 +376,9 @@ class NetnsMachine extends BaseMachine implements Machine {
     const { files } = copy ?? entity
     const own = kept === undefined ? { files, script: '' } : keptSetup(entity, contents, copy)
     for (const file of own.files) if (file.stored === undefined) await writeFile(jail, file)
-    await runScript(jail, own.script + filesAndBindsScript(this.#setup), { timeoutMs: runTimeoutMs })
+    // No program of the machine runs yet. The script mounts tmpfs, and fills volumes with the modes of the image.
+    const script = own.script + filesAndBindsScript(this.#setup)
+    await runScript({ ...jail, filter: '' }, script, { timeoutMs: runTimeoutMs })
     // Files count as changed from this time on.
     if (kept === undefined) writeInside(jail, { path: startedPath, mode: 0o644, data: new Uint8Array(0) })
   }
@@ -424,6 +429,11 @@ function sourcesOf({ run, start }: MachineSetup['entity']): OutputSource[] {
   if (run !== '') sources.push('script')
   if (start !== undefined) sources.push('service')
   return sources
+}
+
+function filterOf(entity: SpecEntity): string {
+  const writesToHost = boundFoldersOf(entity).some(({ isReadOnly }) => !isReadOnly)
+  return writesToHost ? bindFilter(process.arch).toHex() : ''
 }
 
 function limitOf(entity: SpecEntity): number | null {

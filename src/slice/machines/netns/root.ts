@@ -45,6 +45,8 @@ export interface JailOptions {
   /** Folder with the shared /etc/hosts; absent: none. */
   readonly sharedHosts?: string | undefined
   readonly folders?: readonly HostFolder[]
+  /** As in JailEntrance. */
+  readonly filter: string
   /** It has users other than root. */
   readonly users?: true | undefined
   /** Counts only without an image. */
@@ -122,7 +124,12 @@ function tinyRoot(options: JailOptions): string[] {
     ['--symlink', '/run', '/var/run'],
     usr === 'host' ? hostUsrMounts() : ['--dir', '/usr/bin', '--symlink', 'bin', '/sbin'],
     ['--ro-bind', busyboxPath, busyboxAt(usr), ...mountShared(options.tools, tools)],
-    ['--', `${tools}/sh`, '-c', `${accounts}; ${firstProcessScript(tools, kept !== undefined)}`]
+    [
+      '--',
+      `${tools}/sh`,
+      '-c',
+      `${accounts}; ${firstProcessScript(tools, kept !== undefined, options.filter)}`
+    ]
   ].flat()
 }
 
@@ -148,6 +155,6 @@ function imageRoot({ layers, staging, isContainer }: ImageRoot, options: JailOpt
     mountShared(options.tools, '/bin'),
     // The process must not keep running a program from outside of its root: criu could not save it.
     ['--', '/bin/sh', '-ec', `${build}\nexec ${tools}/sh -c "$1" </dev/null`, 'sh'],
-    [`${accounts}; ${firstProcessScript(tools, kept !== undefined)}`]
+    [`${accounts}; ${firstProcessScript(tools, kept !== undefined, options.filter)}`]
   ].flat()
 }

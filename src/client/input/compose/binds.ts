@@ -1,0 +1,142 @@
+/** Chooses the folders of a Compose project that this host mounts, and prepares them. */
+import { existsSync, mkdirSync, readdirSync, realpathSync } from 'node:fs'
+import { basename, dirname, join, relative } from 'node:path'
+import type { Service } from '#api/contract.ts'
+import { ignoring, reasonOf, ViolinError } from '#core/base/errors.ts'
+import type { Topology } from '#core/spec/spec.ts'
+import { type BindUse, findBindUses, placingProblem, withOverlaps } from '#importer/formats/compose/binds.ts'
+import type { PlacingOptions } from '#importer/formats/compose/placing.ts'
+import { isBelow } from '../../base/user-file.ts'
+import type { ConfirmOutside } from '../used-files.ts'
+import type { OpenProject } from './open.ts'
+import { isBindFolder } from '#core/spec/binds.ts'
+import { formerVolumesOf } from './former-volumes.ts'
+
+/** What the daemon says about the project's VIOLIN. */
+export interface BindSituation extends PlacingOptions {
+  readonly service: Service
+  readonly name: string
+  readonly hostName: string | undefined
+  readonly running: Topology | null
+}
+
+export class ProjectBinds {
+  readonly #open: OpenProject
+  readonly #uses: readonly BindUse[]
+  readonly #confirmWrites: ConfirmOutside | undefined
+
+  /** Without `confirmWrites`, a writable folder outside the project is a copy. */
+  constructor(open: OpenProject, confirmWrites: ConfirmOutside | undefined) {
+    this.#open = open
+    this.#confirmWrites = confirmWrites
+    this.#uses = findBindUses(open.project, futureRealPath)
+  }
+
+  /** Returns the uses that can be mounts according to the file alone. Their folders are not read. */
+  likely(driverOf: PlacingOptions['driverOf']): BindUse[] {
+    const problems = this.#problemsOf((use) =>
+      placingProblem(use, this.#open.project, { host: null, driverOf, isHere: () => true })
+    )
+    return this.#uses.filter((use) => !problems.has(use))
+  }
+
+  /** Returns the uses that are mounts, and adds a note for each other one. Throws ViolinError. */
+  async choose(situation: BindSituation): Promise<BindUse[]> {
+    if (this.#uses.length === 0) return []
+    const { service, name, host, hostName, running } = situation
+    const isHere = (on: string | null): boolean => on === host || on === hostName
+    const folders = [...new Set(this.#uses.map(({ folder }) => folder))].filter(isBindFolder)
+    const [checked, idle] = await Promise.all([service.checkBinds({ folders }), this.#volumeNames(situation)])
+    const problems = this.#problemsOf(
+      (use) =>
+        placingProblem(use, this.#open.project, { ...situation, isHere }) ??
+        checked.problems[folders.indexOf(use.folder)] ??
+        formerFiles(use, name, running, idle)
+    )
+    for (const [{ mount, source }, problem] of problems) {
+      const kind = mount.kind === 'volume' ? 'a volume, and the folder stays empty' : 'a copy'
+      this.#open.reader.note(mount.path, `${this.#localOf(source)} is ${kind}, because ${problem}`)
+    }
+    const mounted = this.#uses.filter((use) => !problems.has(use))
+    for (const use of mounted) this.#assertNoSocket(use)
+    const written = new Set(mounted.flatMap((use) => (this.#writesOutside(use) ? use.folder : [])))
+    if (written.size > 0) await this.#confirmWrites?.(name, [...written])
+    return mounted
+  }
+
+  #problemsOf(problemOf: (use: BindUse) => string | null): ReadonlyMap<BindUse, string> {
+    const problems = this.#uses.flatMap((use) => {
+      const isRefused = this.#confirmWrites === undefined && this.#writesOutside(use)
+      const problem =
+        problemOf(use) ?? (isRefused ? 'only `violin up` lets a service write outside its project' : null)
+      return problem === null ? [] : [[use, problem] as const]
+    })
+    return withOverlaps(this.#uses, new Map(problems))
+  }
+
+  async #volumeNames({ service, name }: BindSituation): Promise<string[]> {
+    if (!this.#uses.some(({ mount }) => mount.kind === 'volume')) return []
+    return (await service.volumes({ violin: name })).volumes.map((volume) => volume.name)
+  }
+
+  #writesOutside({ mount, folder }: BindUse): boolean {
+    return mount.isWritable && !isBelow(folder, this.#open.used.folder)
+  }
+
+  /** Even in a read-only mount, a machine could talk to the program of the host that listens there. */
+  #assertNoSocket({ mount, folder }: BindUse): void {
+    if (isBelow(folder, this.#open.used.folder)) return
+    const entries = ignoring(['ENOENT', 'EACCES'], () => readdirSync(folder, { withFileTypes: true }))
+    const socket = entries?.find((entry) => entry.isSocket())
+    if (socket !== undefined)
+      this.#open.reader.refuse(
+        mount.path,
+        `${join(folder, socket.name)} is a socket of this computer`,
+        'bind a folder without sockets'
+      )
+  }
+
+  #localOf(source: string): string {
+    const local = relative(this.#open.used.folder, source)
+    return local.startsWith('..') ? local : `./${local}`
+  }
+}
+
+/** Throws ViolinError. */
+export function createFolders(mounted: readonly BindUse[]): void {
+  for (const { folder } of mounted)
+    try {
+      mkdirSync(folder, { recursive: true })
+    } catch (error: unknown) {
+      throw new ViolinError(
+        'refused',
+        `${folder} cannot be created: ${reasonOf(error)}`,
+        'create it, or bind another folder'
+      )
+    }
+}
+
+/** A mount would hide what a service has written to its copy or volume. Returns null if it has neither. */
+function formerFiles(
+  { service, machines, mount }: BindUse,
+  violin: string,
+  running: Topology | null,
+  volumes: readonly string[]
+): string | null {
+  const former = running?.entities.filter(({ name }) => machines.includes(name)) ?? []
+  const fetch = `violin cp ${violin}/${machines[0]}:${mount.target}`
+  if (mount.kind === 'volume') {
+    const hasFiles =
+      volumes.includes(mount.name ?? '') || former.flatMap(formerVolumesOf).includes(mount.target)
+    return hasFiles ? `${service.name} has files there; to mount the folder, fill it with \`${fetch}\`` : null
+  }
+  if (!mount.isWritable || !former.some(({ shared }) => shared?.some(({ path }) => path === mount.target)))
+    return null
+  return `${service.name} may have written there; to mount the folder, fetch those files with \`${fetch}\`, and run \`violin down\``
+}
+
+/** Returns the real path that a folder has, or will have when it is created. */
+function futureRealPath(path: string): string {
+  if (existsSync(path)) return realpathSync.native(path)
+  return join(futureRealPath(dirname(path)), basename(path))
+}
