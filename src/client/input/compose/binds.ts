@@ -3,14 +3,14 @@ import { existsSync, mkdirSync, readdirSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import { ignoring, reasonOf, ViolinError } from '#core/base/errors.ts'
+import { isBindFolder } from '#core/spec/binds.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { type BindUse, findBindUses, placingProblem, withOverlaps } from '#importer/formats/compose/binds.ts'
 import type { PlacingOptions } from '#importer/formats/compose/placing.ts'
 import { isBelow } from '../../base/user-file.ts'
 import type { ConfirmOutside } from '../used-files.ts'
-import type { OpenProject } from './open.ts'
-import { isBindFolder } from '#core/spec/binds.ts'
 import { formerVolumesOf } from './former-volumes.ts'
+import type { OpenProject } from './open.ts'
 
 /** What the daemon says about the project's VIOLIN. */
 export interface BindSituation extends PlacingOptions {
@@ -59,6 +59,8 @@ export class ProjectBinds {
     }
     const mounted = this.#uses.filter((use) => !problems.has(use))
     for (const use of mounted) this.#assertNoSocket(use)
+    // A running service can have replaced a folder by a link since the project was read.
+    for (const { folder, mount } of mounted) if (!mount.isWritable) this.#open.used.addReal(folder)
     const written = new Set(mounted.flatMap((use) => (this.#writesOutside(use) ? use.folder : [])))
     if (written.size > 0) await this.#confirmWrites?.(name, [...written])
     return mounted
