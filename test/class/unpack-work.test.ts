@@ -1,22 +1,16 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { test, type TestContext } from 'node:test'
+import { test } from 'node:test'
 import { packTar } from 'modern-tar'
 import { unpackWork } from '#class/unpack-work.ts'
+import { scratchFolder } from '../support/scratch-folder.ts'
 
 type Entry = Parameters<typeof packTar>[0][number]
 const file = (name: string): Entry => ({ header: { name, size: 2, mode: 0o4755 }, body: 'ok' })
 
-function scratch(t: TestContext): string {
-  const root = mkdtempSync(join(tmpdir(), 'violin-work-'))
-  t.after(() => rmSync(root, { recursive: true }))
-  return root
-}
-
 test("a student's archive gives only regular files below its folder, none of them executable", async (t) => {
-  const root = scratch(t)
+  const root = scratchFolder(t)
   const unsafe = ['../outside', 'a/.GIT/config', 'esc\x1b[2J', '..\\up', 'etc/kept', 'etc/kept/below']
   const link: Entry = { header: { name: 'link', type: 'symlink', linkname: root, size: 0 } }
   const archive = await packTar([file('/etc/kept'), link, file('link/through'), ...unsafe.map(file)])
@@ -37,7 +31,7 @@ test("a student's archive gives only regular files below its folder, none of the
 })
 
 test('an archive that is damaged or has too many files is reported as incomplete', async (t) => {
-  const root = scratch(t)
+  const root = scratchFolder(t)
   const many = await packTar(Array.from({ length: 1_001 }, (_, i) => file(`f${i}`)))
   assert.equal(await unpackWork(many, join(root, 'a'), assert.fail), 'it has more than 1000 files')
   assert.match(

@@ -19,6 +19,7 @@ import { type GuestSystem, type KernelFiles, kernelFilesIn } from '#images/syste
 import { buildTiny, linkQemuKernel, linkTiny } from '#images/tiny.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { fileNeeds } from '../support/abilities.ts'
+import { scratchFolder } from '../support/scratch-folder.ts'
 
 await fileNeeds('the guest system')
 
@@ -67,8 +68,7 @@ function fakeSystem(folder: string): GuestSystem & { readonly kernel: KernelFile
 }
 
 test('follows an upgrade, while slices keep their files', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = scratchFolder(t)
   const tiny = join(folder, 'tiny')
   const slice = join(folder, 'slice')
   const system = fakeSystem(join(folder, 'system'))
@@ -89,8 +89,7 @@ test('follows an upgrade, while slices keep their files', async (t) => {
 })
 
 test('gives a running slice the kernel for QEMU that came later, and keeps its other files', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = scratchFolder(t)
   const tiny = join(folder, 'tiny')
   const slice = join(folder, 'slice')
   const pc = join(folder, 'pc')
@@ -109,8 +108,7 @@ test('gives a running slice the kernel for QEMU that came later, and keeps its o
 })
 
 test('has the modules that virtio needs, and repairs files that a power cut left empty', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = scratchFolder(t)
   const system = fakeSystem(join(folder, 'system'))
   const { initrd } = await buildTiny(join(folder, 'tiny'), system)
   writeFileSync(initrd, '')
@@ -122,8 +120,7 @@ test('has the modules that virtio needs, and repairs files that a power cut left
 })
 
 test('has only busybox on a host without a kernel for virtual machines', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = scratchFolder(t)
   await buildTiny(folder, { busybox: busyboxPath, kernel: null })
   assert.deepEqual(readdirSync(join(folder, 'current')).toSorted(), ['busybox', 'version'])
   await assert.rejects(buildTiny(folder, { busybox: join(folder, 'none'), kernel: null }), {

@@ -4,30 +4,22 @@ import {
   chownSync,
   lstatSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
-  rmSync,
   statSync,
   symlinkSync,
   writeFileSync
 } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import { replaceFile } from '#process/durable.ts'
 import { run } from '#process/spawn.ts'
 import { needs, program } from '../support/abilities.ts'
+import { scratchFolder } from '../support/scratch-folder.ts'
 
 const asRoot = needs('root')
 const nobody = 65_534
-
-function createFolder(t: TestContext): string {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-durable-'))
-  t.after(() => rmSync(folder, { recursive: true }))
-  return folder
-}
 
 /** Runs `setup` and then `code` in `folder`, in a mount namespace of their own. Returns the output. */
 async function runIsolated(folder: string, setup: string, code: string): Promise<string> {
@@ -39,7 +31,7 @@ async function runIsolated(folder: string, setup: string, code: string): Promise
 }
 
 test('a replaced file keeps its mode, its owner and the links to it', asRoot, async (t) => {
-  const folder = createFolder(t)
+  const folder = scratchFolder(t)
   const file = join(folder, 'file')
   const link = join(folder, 'sub/link')
   mkdirSync(join(folder, 'sub'))
@@ -56,7 +48,7 @@ test('a replaced file keeps its mode, its owner and the links to it', asRoot, as
 })
 
 test('a pipe is written, not replaced', async (t) => {
-  const pipe = join(createFolder(t), 'pipe')
+  const pipe = join(scratchFolder(t), 'pipe')
   await run('/usr/bin/mkfifo', [pipe])
   const [text] = await Promise.all([readFile(pipe, 'utf8'), replaceFile(pipe, 'text')])
   assert.equal(text, 'text')
@@ -70,7 +62,7 @@ test(
     const setup = `mkdir small && mount -t tmpfs -o size=64k none small && echo old >small/file &&
     touch mounted && mount --bind small/file mounted`
     const output = await runIsolated(
-      createFolder(t),
+      scratchFolder(t),
       setup,
       `for (const path of ['small/file', 'small/new', 'mounted'])
       await replaceFile(path, 'x'.repeat(100_000)).catch(({ code }) => console.log(code))
@@ -83,7 +75,7 @@ test(
 )
 
 test("a user can write another's writable file, also in another's folder", asRoot, async (t) => {
-  const folder = createFolder(t)
+  const folder = scratchFolder(t)
   chmodSync(folder, 0o755)
   writeFileSync(join(folder, 'file'), 'old')
   await runIsolated(

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { globSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { needs, program } from '../support/abilities.ts'
@@ -10,6 +9,7 @@ import { changeBudgetSeconds, choose, shareSeconds } from './choice.ts'
 import { durationOf, readDurations, Stopwatch } from './durations.ts'
 import { groups } from './groups.ts'
 import { type Job, listJobs, quickGroup } from './jobs.ts'
+import { scratchFolder } from '../support/scratch-folder.ts'
 
 const jobs = listJobs()
 const durations = readDurations()
@@ -102,8 +102,7 @@ test('consecutive commits rotate over all jobs', () => {
 })
 
 test('the change begins at its base, else a day before the last commit', needs(program('git')), (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-change-'))
-  t.after(() => rmSync(folder, { recursive: true }))
+  const folder = scratchFolder(t)
   const commit = (file: string, hour: number): void => {
     const date = `${1_700_000_000 + 3_600 * hour} +0000`
     const env = { PATH: process.env['PATH'], GIT_AUTHOR_DATE: date, GIT_COMMITTER_DATE: date }

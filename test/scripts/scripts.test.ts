@@ -1,15 +1,14 @@
 /** Runs the scripts of a clone that is not set up, and of an installed package. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { needs, program } from '../support/abilities.ts'
+import { scratchFolder } from '../support/scratch-folder.ts'
 
 function copy(t: TestContext, paths: readonly string[]): string {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-scripts-'))
-  t.after(() => rmSync(folder, { recursive: true }))
+  const folder = scratchFolder(t)
   for (const path of paths) cpSync(path, join(folder, path), { recursive: true })
   return folder
 }

@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { ImageRow } from '#api/results.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
 import { readTopology } from '#client/input/topology-file.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
 
 test('the container images of a topology are pulled once, unless the host has them', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-topology-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = scratchFolder(t)
   const file = join(folder, 'lab.yaml')
   const hosts = ['localhost:5/web:1', 'localhost:5/web:1', 'localhost:5/frr:2', 'tiny']
     .map((image, index) => `  h${index}: { lan: a, image: "${image}" }\n`)

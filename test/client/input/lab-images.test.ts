@@ -1,6 +1,4 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Service } from '#api/contract.ts'
@@ -12,6 +10,7 @@ import { ImageStore } from '#images/store.ts'
 import { needs } from '../../support/abilities.ts'
 import { startRegistry } from '../../images/registry.ts'
 import { layerOf } from '../../images/saved-image.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
 
 const withBusybox = needs('the guest system')
 
@@ -30,8 +29,7 @@ test(
   'images of a lab come from this host or their registry, and each other one has its reason',
   withBusybox,
   async (t) => {
-    const dir = mkdtempSync(join(tmpdir(), 'violin-lab-images-'))
-    t.after(() => rmSync(dir, { recursive: true, force: true }))
+    const dir = scratchFolder(t)
     await using registry = await startRegistry({
       layers: [await layerOf([['etc/motd', 'hello']])],
       config: {}

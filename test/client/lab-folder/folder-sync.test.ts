@@ -9,10 +9,9 @@ import {
   existsSync,
   globSync,
   mkdirSync,
-  mkdtempSync,
   openSync,
-  readdirSync,
   readFileSync,
+  readdirSync,
   renameSync,
   rmSync,
   statSync,
@@ -20,7 +19,6 @@ import {
   utimesSync,
   writeFileSync
 } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import { Duplex, PassThrough } from 'node:stream'
 import { test, type TestContext } from 'node:test'
@@ -41,6 +39,7 @@ import { takesChanges } from '#core/files/lab-paths.ts'
 import { fileNeeds, needs } from '../../support/abilities.ts'
 import type { ShowEntity } from '#api/results.ts'
 import { saveFolders } from '#client/lab-folder/save-folders.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
 
 await fileNeeds('the guest system')
 
@@ -89,8 +88,7 @@ function textsOf(...folders: string[]): Texts {
 }
 
 function labOf(t: TestContext, first: Texts, owner?: number) {
-  const root = mkdtempSync(join(tmpdir(), 'violin-lab-'))
-  t.after(() => rmSync(root, { recursive: true }))
+  const root = scratchFolder(t)
   chmodSync(root, 0o755)
   const lab = join(root, 'lab')
   const ours = join(root, 'lab/shared')

@@ -1,29 +1,14 @@
 import assert from 'node:assert/strict'
-import {
-  appendFileSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  symlinkSync
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
 import { EventLog } from '#daemon/events/event-log.ts'
 import { run } from '#process/spawn.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
 
 const net = { id: 'e'.repeat(64) as ViolinId, name: 'net' }
-
-function createFolder(t: TestContext): string {
-  const dir = mkdtempSync(join(tmpdir(), 'violin-events-'))
-  t.after(() => rmSync(dir, { recursive: true }))
-  return dir
-}
 
 /** Returns the events of a new daemon; the previous one counts as killed. */
 function start(dir: string): EventLog {
@@ -35,7 +20,7 @@ function start(dir: string): EventLog {
 const textsOf = (eventLog: EventLog): string[] => eventLog.ofViolin(net.id).map(({ text }) => text)
 
 test('events continue after a torn line, with later times although the clock is behind', (t) => {
-  const dir = createFolder(t)
+  const dir = scratchFolder(t)
   const first = start(dir)
   first.observe((Date.now() + 60_000) as WallTime)
   first.add('created', net, 'one\ntwo')
@@ -47,7 +32,7 @@ test('events continue after a torn line, with later times although the clock is 
 })
 
 test('lists an event of the host once, and also for each VIOLIN that it affects', (t) => {
-  const dir = createFolder(t)
+  const dir = scratchFolder(t)
   start(dir).add('host-lost', null, 'rice is down', [net.id])
   const eventLog = start(dir)
   assert.equal(eventLog.last?.violin, null)
@@ -56,7 +41,7 @@ test('lists an event of the host once, and also for each VIOLIN that it affects'
 })
 
 test('keeps the latest 1,000 events in at most 2,000 lines', (t) => {
-  const dir = createFolder(t)
+  const dir = scratchFolder(t)
   for (let turn = 0; turn < 5; turn++) {
     const eventLog = start(dir)
     for (let number = 0; number < 700; number++) eventLog.add('changed', net, `${turn * 700 + number}`)
@@ -72,7 +57,7 @@ test('keeps the latest 1,000 events in at most 2,000 lines', (t) => {
 })
 
 test('writes the events of a full disk when there is space again', (t) => {
-  const dir = createFolder(t)
+  const dir = scratchFolder(t)
   const eventLog = start(dir)
   mkdirSync(join(dir, 'events'))
   symlinkSync('/dev/full', join(dir, 'events/current'))
@@ -83,7 +68,7 @@ test('writes the events of a full disk when there is space again', (t) => {
 })
 
 test('the log of a detached daemon is rotated, and that of a service has priorities', async (t) => {
-  const dir = createFolder(t)
+  const dir = scratchFolder(t)
   const code = `const { openDaemonLog } = await import('${import.meta.resolve('#daemon/local/daemon-log.ts')}')
     openDaemonLog('.', false).warn('text')`
   const script = `cd "$1" && truncate -s 8M daemon.log && "$2" --input-type=module -e "$3" 2>>daemon.log &&
@@ -95,7 +80,7 @@ test('the log of a detached daemon is rotated, and that of a service has priorit
 })
 
 test('the events of programs displace no others, also after a restart', (t) => {
-  const dir = createFolder(t)
+  const dir = scratchFolder(t)
   const eventLog = start(dir)
   eventLog.add('created', net, 'first')
   for (let count = 0; count < 3_000; count++) eventLog.add('program-ended', net, String(count))

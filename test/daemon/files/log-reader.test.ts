@@ -1,32 +1,22 @@
 /** Writes logs as a slice does, and reads them as its daemon does. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import {
-  appendFileSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { appendFileSync, mkdirSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import * as fc from 'fast-check'
-import { defaultDiskRule, type DiskRule } from '#core/files/kept-files.ts'
+import { type DiskRule, defaultDiskRule } from '#core/files/kept-files.ts'
 import { LogReader, maxLineBytes } from '#daemon/files/log-reader.ts'
 import { logFileBytes, logFilesOf } from '#slice/logs/log-format.ts'
 import { LogRing, scarceFileBytes } from '#slice/logs/log-ring.ts'
 import { MachineOutput } from '#slice/logs/machine-output.ts'
 import { specEntity } from '../../core/topologies.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
 
 const { newer, older } = logFilesOf('m')
 
 function logOf(t: TestContext, rule: DiskRule = { ...defaultDiskRule, minFreeMiB: 0 }) {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-log-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = scratchFolder(t)
   const open = () => new MachineOutput(specEntity('m'), new LogRing(folder, 'm', () => rule), () => undefined)
   const last = async (lines = Infinity): Promise<string[]> =>
     (await new LogReader(folder, 'm').last({ lines, bytes: Infinity }, true)).map(({ text }) => text)

@@ -11,13 +11,13 @@ import { EventLog } from '#daemon/events/event-log.ts'
 import { originOf, Trash } from '#daemon/files/trash.ts'
 import { needs, program } from '../../support/abilities.ts'
 import { until } from '../../support/until.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
 
 const violin = originOf('ab'.repeat(32) as ViolinId, undefined)
 const dayMs = 86_400_000
 
 test('an item survives a restart and a wrong clock, and is deleted after seven days with an event', async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), 'violin-trash-'))
-  t.after(() => rmSync(dir, { recursive: true }))
+  const dir = scratchFolder(t)
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() })
   const parts = {
     folder: join(dir, 'trash'),

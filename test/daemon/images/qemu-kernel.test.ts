@@ -1,13 +1,13 @@
 /** The first use of the kernel for QEMU in a checkout. */
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { setImmediate as settled } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { QemuKernel } from '#daemon/images/qemu-kernel.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
 
 const machine = { driver: 'qemu', image: tinyImage } as const
 
@@ -20,8 +20,7 @@ interface Installation {
 
 /** Returns the kernel of a host that asks again after each change, as the reconciler does. */
 function open(t: TestContext, given: Partial<Installation>): [QemuKernel, Installation] {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-qemu-kernel-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = scratchFolder(t)
   t.mock.timers.enable({ apis: ['setTimeout'] })
   const state = { isCheckout: true, isOnline: true, isPresent: false, attempts: 0, ...given }
   const kernel: QemuKernel = new QemuKernel(

@@ -1,9 +1,8 @@
 /** Tests that a host's folder survives a power cut, and the remedies for a damaged identity. */
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { errorData } from '#core/base/errors.ts'
 import { loadIdentity, loadRootSeed } from '#daemon/local/identity.ts'
@@ -11,18 +10,13 @@ import { foundMesh } from '#daemon/membership/founding.ts'
 import { ImageStore } from '#images/store.ts'
 import { run } from '#process/spawn.ts'
 import { needs, program } from '../../support/abilities.ts'
-
-function createFolder(t: TestContext): string {
-  const folder = mkdtempSync(join(tmpdir(), 'violin identity-'))
-  t.after(() => rmSync(folder, { recursive: true }))
-  return folder
-}
+import { scratchFolder } from '../../support/scratch-folder.ts'
 
 test(
   'identity, settings, images and events survive a power cut',
   needs('root', program('mount'), program('mke2fs', 'e2fsprogs'), 'loop devices'),
   async (t) => {
-    const folder = createFolder(t)
+    const folder = scratchFolder(t)
     const script = `set -e; cd "$1"; mkdir mounted; /sbin/mke2fs -q -t ext4 disk 8M
     mount -o loop,commit=300,noauto_da_alloc disk mounted; "$2" "$3" disk mounted; umount mounted
     for step in init settings image events; do mount -o loop disk.$step mounted; cp -a mounted/host $step; umount mounted; done`
@@ -40,7 +34,7 @@ test(
 )
 
 test('`init` replaces an identity whose files are all empty', async (t) => {
-  const dir = createFolder(t)
+  const dir = scratchFolder(t)
   mkdirSync(join(dir, 'identity'))
   for (const name of [
     'root.key',
@@ -59,7 +53,7 @@ test('`init` replaces an identity whose files are all empty', async (t) => {
 })
 
 test('the remedy for each damaged file works, and keeps the other keys', async (t) => {
-  const dir = createFolder(t)
+  const dir = scratchFolder(t)
   const names = ['host.json', 'host.key', 'owner.key', 'membership', 'network.key']
   for (const name of names) {
     await foundMesh(dir, { name: 'a', networkKey: 'new' })
@@ -76,7 +70,7 @@ test('the remedy for each damaged file works, and keeps the other keys', async (
 })
 
 test('one of two simultaneous `init`s succeeds', async (t) => {
-  const dir = createFolder(t)
+  const dir = scratchFolder(t)
   const found = (): Promise<string> =>
     foundMesh(dir, { name: 'a' }).then(
       () => 'founded',

@@ -8,20 +8,16 @@ import {
   globSync,
   linkSync,
   mkdirSync,
-  mkdtempSync,
   readFileSync,
   renameSync,
-  rmSync,
   statSync,
   truncateSync,
   writeFileSync
 } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { gzipSync, zstdDecompressSync } from 'node:zlib'
 import { Readable } from 'node:stream'
-import { silentLog } from '#core/base/log.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { treeFormat } from '#daemon/files/kept-formats.ts'
 import { folderVersion, readFolderVersion, stopFile } from '#daemon/local/folder-version.ts'
@@ -39,18 +35,14 @@ import { forMachines, needs, program } from '../../support/abilities.ts'
 import { asOrdinaryUser, ordinaryUser } from '../../support/limited-rights.ts'
 import { unpackFolders } from './folders.ts'
 import { migrate } from './migrated.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
+import { silentLog } from '#core/base/log.ts'
 
 const asRoot = needs('root', ...forMachines)
 const child = join(import.meta.dirname, 'killed-migration.ts')
 
-function createFolder(t: TestContext): string {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-migration-'))
-  t.after(() => rmSync(folder, { recursive: true }))
-  return folder
-}
-
 function oldFolder(t: TestContext): string {
-  const parent = createFolder(t)
+  const parent = scratchFolder(t)
   unpackFolders('0.3.0', parent)
   // The other host has the latest copies.
   cpSync(join(parent, 'h2/snapshots'), join(parent, 'h1/snapshots'), {
@@ -65,7 +57,7 @@ const find = (dir: string, pattern: string): string => globSync(join(dir, patter
 
 /** Returns the names, owners, modes, links and hashes of the files in a stream of copy-tree. */
 async function listTree(t: TestContext, stream: AsyncIterable<Uint8Array>, isDisk: boolean): Promise<string> {
-  const folder = join(createFolder(t), 'files')
+  const folder = join(scratchFolder(t), 'files')
   mkdirSync(folder)
   await treeFormat(isDisk ? 'disk' : 'folder').unpack({ folder, name: 'tree' }, stream)
   const script = `find tree -printf '%p %y %U %m %l\\n' -type f -exec sha256sum {} ';' | sort`
@@ -103,14 +95,14 @@ async function convertedContent(t: TestContext): Promise<Record<string, unknown>
 
 test('the version is the number of steps, and a new host has it', async (t) => {
   assert.equal(steps.length, folderVersion)
-  const dir = createFolder(t)
+  const dir = scratchFolder(t)
   await foundMesh(dir, { name: 'a' })
   assert.equal(await readFolderVersion(dir), folderVersion)
   assert.deepEqual((await loadIdentity(dir)).furtherOwners, [])
 })
 
 test('a new host converts the trash of a former host', async (t) => {
-  const dir = createFolder(t)
+  const dir = scratchFolder(t)
   mkdirSync(join(dir, 'trash'))
   await foundMesh(dir, { name: 'a' })
   assert.equal(await readFolderVersion(dir), 0)
@@ -156,7 +148,7 @@ test(
   needs('root', program('mount'), ...forMachines),
   async (t) => {
     const dir = oldFolder(t)
-    const disk = createFolder(t)
+    const disk = scratchFolder(t)
     const script = `mount -t tmpfs -o size=32M none "$1" || exit; cp -a "$2" "$1/h1"
     for kib in 0 64 160; do
       head -c 32M /dev/zero >"$1/filler" 2>/dev/null; truncate -s -$((kib + 256))K "$1/filler"; "$3" "$4" "$1/h1"
@@ -190,7 +182,7 @@ test(
     writeFileSync(path, gzipSync(archive))
     await migrate(dir)
 
-    const root = join(createFolder(t), 'root')
+    const root = join(scratchFolder(t), 'root')
     for (const folder of ['bin', 'srv/www/keys'])
       mkdirSync(join(root, folder), { recursive: true, mode: 0o750 })
     cpSync(busyboxPath, join(root, 'busybox'))

@@ -237,7 +237,8 @@ test('a folder is a copy for all services if one is a virtual machine, and no mo
 })
 
 test('a temporary host changes no file of the project', async () => {
-  const text = 'a: { command: sleep 9999, x-violin: { image: tiny, driver: netns }, volumes: ["./app:/app", "./missing:/data"] }'
+  const text =
+    'a: { command: sleep 9999, x-violin: { image: tiny, driver: netns }, volumes: ["./app:/app", "./missing:/data"] }'
   const folder = project('root', 'temporary', text, { 'app/x': 'x' })
   await using host = await temporaryHost()
   await (await host.apply(folder)).exec('a', ['sh', '-ec', 'rm /app/x; touch /data/y'])

@@ -1,18 +1,17 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { findKernel, machineKernel } from '#images/find-kernel.ts'
 import { checkBoot, newestSource } from '#images/kernel.ts'
 import { ImageStore } from '#images/store.ts'
-import { debianKernel } from '#images/system.ts'
 import { buildTiny } from '#images/tiny.ts'
 import { preloadPath } from '../../support/kernel.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
+import { debianKernel } from '#images/system.ts'
 
 test('virtual machines use the image with the name of the kernel, while the host has it', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-kernel-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = scratchFolder(t)
   const store = new ImageStore(folder)
   const add = async (...files: readonly string[]): Promise<string> => {
     const staging = await store.staging()
@@ -42,8 +41,7 @@ test('the kernel is built from the newest source that the archive lists', () => 
 })
 
 test('only a kernel that boots and halts can replace the present one', { timeout: 60_000 }, async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-kernel-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = scratchFolder(t)
   const { initrd } = await buildTiny(folder)
   const kernel = { ...debianKernel, preload: preloadPath, isChosen: true }
   await checkBoot({ ...kernel, kernel: process.env['UML_KERNEL'] ?? kernel.kernel }, initrd)

@@ -1,8 +1,7 @@
 /** The users of slices: each has a block of ids of its own, and gets the kept files of its VIOLIN. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { ViolinId } from '#core/base/ids.ts'
@@ -10,6 +9,7 @@ import { keptFilesFolder, openKeptFolder } from '#daemon/slices/kept-folder.ts'
 import { allocateUser } from '#process/ids/jail-user.ts'
 import { blockCount, blockOf, blockOwners, hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import { needs } from '../../support/abilities.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
 
 const options = { skip: needs('root').skip || (!hasSubordinateIds() && 'root lacks some user ids here') }
 
@@ -21,8 +21,7 @@ test('a new user has another block than all taken ones', options, () => {
 })
 
 test('kept files of a user without a block get a new one when their slice has ended', options, (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-kept-'))
-  t.after(() => rmSync(folder, { recursive: true }))
+  const folder = scratchFolder(t)
   const violin = 'a1'.repeat(32) as ViolinId
   const files = keptFilesFolder(folder, violin)
   const former = 0x7abc_def0

@@ -1,6 +1,6 @@
 /** A private network mends itself after the faults that months of use bring. */
 import assert from 'node:assert/strict'
-import { cpSync, writeFileSync } from 'node:fs'
+import { cpSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -8,6 +8,7 @@ import type { Check, NetworkShow } from '#api/results.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { meshOf, nearMs, refused, succeeded, until } from '../../support/world.ts'
+import { wipe } from '../../support/joining.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
 after(() => lab[Symbol.asyncDispose]())
@@ -16,11 +17,6 @@ const h2 = lab.host('h2')
 const h3 = lab.host('h3')
 const hostsFile = (host: LabHost): string => join(host.folder, 'hosts')
 
-/** Switches a host off, and empties its folder. */
-async function wipe(host: LabHost): Promise<void> {
-  await host.wipe()
-  writeFileSync(join(host.folder, 'settings.json'), JSON.stringify({ hostsFile: hostsFile(host) }))
-}
 const sh = async (host: LabHost, script: string): Promise<string> =>
   succeeded(await host.run(['sh', '-ec', script])).stdout
 const shown = (host: LabHost): Promise<NetworkShow> =>

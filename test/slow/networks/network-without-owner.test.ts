@@ -1,6 +1,6 @@
 /** Members join, leave and rename themselves while the owner of their private network is off. */
 import assert from 'node:assert/strict'
-import { cpSync, lstatSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, lstatSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { HostRow, NetworkShow } from '#api/results.ts'
@@ -8,6 +8,7 @@ import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { failed } from '../../support/failures.ts'
 import { nearMs, refused, show, succeeded, until } from '../../support/world.ts'
+import { wipe } from '../../support/joining.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))
 after(() => lab[Symbol.asyncDispose]())
@@ -16,12 +17,6 @@ const h2 = lab.host('h2')
 const h3 = lab.host('h3')
 const h4 = lab.host('h4')
 const hostsFile = (host: LabHost): string => join(host.folder, 'hosts')
-
-/** Switches a host off, and empties its folder. */
-async function wipe(host: LabHost): Promise<void> {
-  await host.wipe()
-  writeFileSync(join(host.folder, 'settings.json'), JSON.stringify({ hostsFile: hostsFile(host) }))
-}
 
 /** Waits until the hosts file of a host has exactly these members, each as `NAME LAST-BYTE-OF-ADDRESS`. */
 function lists(host: LabHost, ...members: readonly string[]): Promise<unknown> {

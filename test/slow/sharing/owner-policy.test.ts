@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join as joinPath } from 'node:path'
 import { test } from 'node:test'
 import { ViolinError } from '#core/base/errors.ts'
@@ -8,6 +7,7 @@ import type { PublicKey, ViolinId } from '#core/base/ids.ts'
 import { Settings } from '#daemon/local/settings.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from '../../daemon/hosts.ts'
 import { machinesStoppedBy } from '#daemon/share/owner-policy.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
 
 type Three = [TestHost, TestHost, TestHost]
 
@@ -160,78 +160,61 @@ test('a host applies changed settings, and keeps the former ones if the file is 
   assert.equal(texts.filter((text) => text.includes('is not valid')).length, 5, texts.join('\n'))
 })
 
-test('rejects settings without valid JSON or file, with the place and the reason', async () => {
-  const dir = await mkdtemp(joinPath(tmpdir(), 'violin-settings-'))
-  try {
-    const path = joinPath(dir, 'settings.json')
-    const readMessage = async (): Promise<string> => {
-      const error: unknown = await Settings.load(dir, 4_096).catch((one: unknown) => one)
-      assert.ok(error instanceof ViolinError && error.code === 'usage')
-      return error.message.replace(path, 'FILE')
-    }
-    await writeFile(path, '{\n  "vms": 5,\n}')
-    assert.equal(await readMessage(), 'FILE is not valid: line 2, column 11: JSON allows no comma before }')
-    await writeFile(path, '{ "vms"\n: many }')
-    assert.match(await readMessage(), /^FILE is not valid: line 2, column 3: JSON needs double quotes/)
-    await writeFile(path, '{"vms": -1}')
-    assert.match(await readMessage(), /^FILE is not valid: vms: must be at least 0$/)
-    await writeFile(path, '{"adaptAfter": "5s"}')
-    assert.match(await readMessage(), /^FILE is not valid: adaptAfter: write a time from 10s to 7d/)
-    await rm(path)
-    await mkdir(path)
-    assert.equal(await readMessage(), 'FILE is not valid: it is a folder')
-  } finally {
-    await rm(dir, { recursive: true })
+test('rejects settings without valid JSON or file, with the place and the reason', async (t) => {
+  const dir = scratchFolder(t)
+  const path = joinPath(dir, 'settings.json')
+  const readMessage = async (): Promise<string> => {
+    const error: unknown = await Settings.load(dir, 4_096).catch((one: unknown) => one)
+    assert.ok(error instanceof ViolinError && error.code === 'usage')
+    return error.message.replace(path, 'FILE')
   }
+  await writeFile(path, '{\n  "vms": 5,\n}')
+  assert.equal(await readMessage(), 'FILE is not valid: line 2, column 11: JSON allows no comma before }')
+  await writeFile(path, '{ "vms"\n: many }')
+  assert.match(await readMessage(), /^FILE is not valid: line 2, column 3: JSON needs double quotes/)
+  await writeFile(path, '{"vms": -1}')
+  assert.match(await readMessage(), /^FILE is not valid: vms: must be at least 0$/)
+  await writeFile(path, '{"adaptAfter": "5s"}')
+  assert.match(await readMessage(), /^FILE is not valid: adaptAfter: write a time from 10s to 7d/)
+  await rm(path)
+  await mkdir(path)
+  assert.equal(await readMessage(), 'FILE is not valid: it is a folder')
 })
 
-test('an empty or damaged settings file changes no limit and unblocks no owner, even after a restart', async () => {
-  const dir = await mkdtemp(joinPath(tmpdir(), 'violin-settings-'))
-  try {
-    const path = joinPath(dir, 'settings.json')
-    const strict = { vms: 3, refuse: ['ab'.repeat(32)] }
-    await writeFile(path, JSON.stringify(strict))
-    const running = await Settings.load(dir, 4_096)
-    for (const wrong of ['', ' \n', '{ "vms": 3', 'null', '\0\0\0\0']) {
-      await writeFile(path, wrong)
-      await assert.rejects(running.reload(), refusal('usage'))
-      const restarted = await Settings.load(dir, 4_096)
-      for (const { limits, notice } of [running, restarted]) {
-        assert.deepEqual({ vms: limits.vms, refuse: limits.refuse }, strict)
-        assert.match(notice ?? '', /the last valid settings stay in force/)
-      }
-      await assert.rejects(restarted.block('cd'.repeat(32) as PublicKey), refusal('usage'))
-      assert.equal(await readFile(path, 'utf8'), wrong)
+test('an empty or damaged settings file changes no limit and unblocks no owner, even after a restart', async (t) => {
+  const dir = scratchFolder(t)
+  const path = joinPath(dir, 'settings.json')
+  const strict = { vms: 3, refuse: ['ab'.repeat(32)] }
+  await writeFile(path, JSON.stringify(strict))
+  const running = await Settings.load(dir, 4_096)
+  for (const wrong of ['', ' \n', '{ "vms": 3', 'null', '\0\0\0\0']) {
+    await writeFile(path, wrong)
+    await assert.rejects(running.reload(), refusal('usage'))
+    const restarted = await Settings.load(dir, 4_096)
+    for (const { limits, notice } of [running, restarted]) {
+      assert.deepEqual({ vms: limits.vms, refuse: limits.refuse }, strict)
+      assert.match(notice ?? '', /the last valid settings stay in force/)
     }
-    // A deleted file restores the defaults.
-    await rm(path)
-    assert.equal((await Settings.load(dir, 4_096)).limits.vms, 200)
-    await writeFile(path, '')
-    assert.equal((await Settings.load(dir, 4_096)).limits.vms, 200)
-    await rm(joinPath(dir, 'settings.last-valid.json'))
-    await assert.rejects(Settings.load(dir, 4_096), refusal('usage'))
-  } finally {
-    await rm(dir, { recursive: true })
+    await assert.rejects(restarted.block('cd'.repeat(32) as PublicKey), refusal('usage'))
+    assert.equal(await readFile(path, 'utf8'), wrong)
   }
+  // A deleted file restores the defaults.
+  await rm(path)
+  assert.equal((await Settings.load(dir, 4_096)).limits.vms, 200)
+  await writeFile(path, '')
+  assert.equal((await Settings.load(dir, 4_096)).limits.vms, 200)
+  await rm(joinPath(dir, 'settings.last-valid.json'))
+  await assert.rejects(Settings.load(dir, 4_096), refusal('usage'))
 })
 
-test('reads settings in the encodings that editors use', async () => {
-  const dir = await mkdtemp(joinPath(tmpdir(), 'violin-settings-'))
-  try {
-    const text = '{ "vms": 3,\r\n "cpus": 1 }\r\n'
-    const utf16 = Buffer.from(`\ufeff${text}`, 'utf16le')
-    for (const bytes of [
-      Buffer.from(text),
-      Buffer.from(`\ufeff${text}`),
-      utf16,
-      Buffer.from(utf16).swap16()
-    ]) {
-      await writeFile(joinPath(dir, 'settings.json'), bytes)
-      const { limits, notice } = await Settings.load(dir, 4_096)
-      assert.deepEqual([limits.vms, limits.cpus, notice], [3, 1, null])
-    }
-  } finally {
-    await rm(dir, { recursive: true })
+test('reads settings in the encodings that editors use', async (t) => {
+  const dir = scratchFolder(t)
+  const text = '{ "vms": 3,\r\n "cpus": 1 }\r\n'
+  const utf16 = Buffer.from(`\ufeff${text}`, 'utf16le')
+  for (const bytes of [Buffer.from(text), Buffer.from(`\ufeff${text}`), utf16, Buffer.from(utf16).swap16()]) {
+    await writeFile(joinPath(dir, 'settings.json'), bytes)
+    const { limits, notice } = await Settings.load(dir, 4_096)
+    assert.deepEqual([limits.vms, limits.cpus, notice], [3, 1, null])
   }
 })
 
