@@ -7782,6 +7782,11 @@ components:
         hasOnlyOwnNetns:
           description: It runs `netns` machines only in VIOLINs of which it is the only owner.
           const: true
+        cannotKeep:
+          description: The drivers whose machines cannot have `keep:` there. Only the host that answers has this field.
+          type: array
+          items:
+            type: string
         draining:
           description: The host accepts no new machines and moves its own to other hosts (`violin drain`).
           type: boolean

@@ -61,6 +61,8 @@ export interface HostRow {
   readonly hasUsers: boolean
   /** It runs `netns` machines only in VIOLINs of which it is the only owner. */
   readonly hasOnlyOwnNetns?: true
+  /** The drivers whose machines cannot have `keep:` there. Only the host that answers has this field. */
+  readonly cannotKeep?: readonly string[]
   /** The host accepts no new machines and moves its own to other hosts (`violin drain`). */
   readonly draining: boolean
   /**

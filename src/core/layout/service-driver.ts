@@ -1,10 +1,12 @@
-/** Chooses the driver of a Compose service whose file names none. */
+/** Chooses the driver and the root of a Compose service whose file names none. */
 import { type DriverName, isMachine, type MachineDriver } from '../spec/drivers.ts'
 
 /** A host that can get the service. */
 export interface ServiceHost {
   readonly hasUsers: boolean
   readonly hasOnlyOwnNetns?: true
+  readonly withoutJail?: true
+  readonly cannotKeep?: readonly string[]
 }
 
 /**
@@ -20,4 +22,11 @@ export function serviceDriver(
   const fits = ({ hasUsers, hasOnlyOwnNetns }: ServiceHost): boolean =>
     hasUsers && !(isShared && hasOnlyOwnNetns === true)
   return hosts.length > 0 && hosts.every(fits) ? 'netns' : 'uml'
+}
+
+/** Returns whether the root of a service can be on the disk. Otherwise it is in memory, so that the service still runs. */
+export function canKeepRoot(driver: string, hosts: readonly ServiceHost[]): boolean {
+  return hosts.every(
+    ({ withoutJail, cannotKeep = [] }) => withoutJail !== true && !cannotKeep.includes(driver)
+  )
 }

@@ -20,7 +20,7 @@ import { Violins } from './violins.ts'
 import { watchViolin } from './watch.ts'
 
 interface Needs extends HostParts<
-  'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog' | 'log'
+  'dir' | 'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog' | 'log'
 > {
   readonly loads: Loads
   readonly admittedHosts: AdmittedHosts

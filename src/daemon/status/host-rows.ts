@@ -12,9 +12,10 @@ import type { HostParts } from '../peers/host-parts.ts'
 import { type Host, hostBody, type HostState, localMembership } from '../peers/host.ts'
 import type { Loads } from '../peers/loads.ts'
 import type { FrameContacts } from './frame-contacts.ts'
+import { driversWithoutKeep } from './keep-support.ts'
 import { hasBackup } from './mesh-warnings.ts'
 
-interface HostRowParts extends HostParts<'host' | 'mesh' | 'records' | 'peers'> {
+interface HostRowParts extends HostParts<'dir' | 'host' | 'mesh' | 'records' | 'peers'> {
   readonly loads: Loads
   readonly admittedHosts: AdmittedHosts
   readonly frameContacts: FrameContacts
@@ -32,10 +33,11 @@ export async function hosts(parts: HostRowParts, maxLoads: number = Infinity): P
     listed.push({ id: self, body: hostBody(host, records, unknownState), chain: host.chain })
   const ids = listed.toSorted((a, b) => a.body.name.localeCompare(b.body.name)).map(({ id }) => id)
   const answering = ids.filter((id) => id !== self && peers.isConnected(id) && !frameContacts.isLost(id))
-  const [live, framesOnly, admitted] = await Promise.all([
+  const [live, framesOnly, admitted, cannotKeep] = await Promise.all([
     loads.ofAll([self, ...answering.slice(0, maxLoads)]),
     frameContacts.amongLost(ids),
-    admittedHosts.list()
+    admittedHosts.list(),
+    driversWithoutKeep(parts.dir)
   ])
   const visibleState = (id: HostId): HostRow['state'] => {
     if (id === self && membership !== 'member') return membership
@@ -64,6 +66,7 @@ export async function hosts(parts: HostRowParts, maxLoads: number = Infinity): P
       architecture: imageSupportOf(body).architecture,
       acceleration: accelerationOf(body),
       ...netnsOf(body, isSelf ? host : null),
+      ...(isSelf && cannotKeep.length > 0 && { cannotKeep }),
       draining: body.draining && !body.left,
       clockAheadMs: isSelf ? (records.clockAheadMs ?? 0) : body.clockAheadMs,
       role: chain.role,

@@ -1,13 +1,14 @@
 /** Turns a Compose file into the topology that `plan` and `up` send. */
 import type { Service } from '#api/contract.ts'
+import type { HostRow } from '#api/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { listFirst } from '#core/base/list-first.ts'
-import { serviceDriver } from '#core/layout/service-driver.ts'
+import { canKeepRoot, serviceDriver } from '#core/layout/service-driver.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { imageNameOf, looksLikeReference } from '#core/spec/image-reference.ts'
-import type { Topology } from '#core/spec/spec.ts'
+import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
 import type { Converted, ConvertOptions } from '#importer/formats/compose/convert.ts'
 import type { ImageBuild } from '#importer/formats/compose/image-build.ts'
 import type { FileAccess } from '#topology/files.ts'
@@ -137,14 +138,15 @@ async function situationOf(
     reportFileNote('services are virtual machines here; namespaces start faster: docs/guides/without-root.md')
   const isShared =
     running !== null && self?.hasOnlyOwnNetns === true && (await hasOtherOwner(service, name, self.id))
-  const driverOf: ConvertOptions['driverOf'] = (machine, on) => {
-    const former = findByName(running?.entities ?? [], machine)
-    const candidates = hosts.filter((host) =>
-      on === undefined ? host.state === 'alive' : host.name === on || host.id === on
-    )
-    return chosen ?? serviceDriver(former, candidates, isShared)
-  }
-  return { service, name, running, host: self?.id ?? null, hostName: self?.name, driverOf }
+  const hostsFor = (on: string | null | undefined): HostRow[] =>
+    hosts.filter((host) => (on === undefined ? host.state === 'alive' : host.name === on || host.id === on))
+  const formerOf = (machine: string): TopologyEntity | undefined =>
+    findByName(running?.entities ?? [], machine)
+  const driverOf: ConvertOptions['driverOf'] = (machine, on) =>
+    chosen ?? serviceDriver(formerOf(machine), hostsFor(on), isShared)
+  const canKeep: ConvertOptions['canKeep'] = (machine, driver, on) =>
+    formerOf(machine)?.keep !== undefined || canKeepRoot(driver, hostsFor(on))
+  return { service, name, running, host: self?.id ?? null, hostName: self?.name, driverOf, canKeep }
 }
 
 async function hasOtherOwner(service: Service, name: string, self: string): Promise<boolean> {

@@ -53,7 +53,8 @@ export function placingProblem(
   if (on === undefined || !options.isHere(on)) return `${service.name} can run on another host`
   if (machines.some((machine) => contentOf(placing.driverOf(service, machine)) !== 'netns'))
     return `${service.name} is a virtual machine`
-  if (!placing.keeps(service)) return `${service.name} has \`keep: false\``
+  if (!machines.every((machine) => placing.keeps(service, machine)))
+    return `${service.name} has its root in memory`
   if (systemFolders.test(mount.target)) return `VIOLIN has files of its own in ${mount.target}`
   return isBindFolder(folder) ? null : 'its path is not valid'
 }

@@ -131,7 +131,7 @@ class Conversion {
     const memory = memoryOf(service, typeof driver === 'string' ? driver : driver.text)
     const { files, shared, volumes, tmpfs, readOnly, permissions } = this.#storage.wordsOf(service)
     const env = this.#environmentOf(service, name)
-    const keeps = this.#keeps(service, Object.keys(volumes))
+    const keeps = this.#keeps(service, name, Object.keys(volumes))
     const aliases = (this.#aliases.get(service) ?? []).filter((alias) => alias !== name)
     const machine: Parts<Machine> = {
       image: from('image', this.#imageOf(service)),
@@ -200,8 +200,8 @@ class Conversion {
     return env
   }
 
-  #keeps(service: Service, volumes: readonly string[]): boolean {
-    const keeps = this.#placing.keeps(service)
+  #keeps(service: Service, machine: string, volumes: readonly string[]): boolean {
+    const keeps = this.#placing.keeps(service, machine)
     if (volumes.length > 0 && !keeps && this.#placing.written(service, 'snapshot') === undefined)
       this.#reader.refuse(
         [...service.path, 'volumes'],

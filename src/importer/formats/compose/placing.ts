@@ -1,7 +1,7 @@
 /** Decides where and how a service runs, from `x-violin:` and from the defaults of the caller. */
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { FileSettings } from '#topology/schema.ts'
-import type { Copied } from './draft.ts'
+import { contentOf, type Copied } from './draft.ts'
 import type { Project, Service } from './project.ts'
 
 export interface PlacingOptions {
@@ -9,6 +9,8 @@ export interface PlacingOptions {
   readonly host: string | null
   /** Returns the driver of a machine whose file names none. */
   readonly driverOf: (machine: string, on: string | null | undefined) => MachineDriver
+  /** Returns whether its hosts can keep the root of a machine. Absent: they can. */
+  readonly canKeep?: (machine: string, driver: string, on: string | null | undefined) => boolean
 }
 
 export class Placing {
@@ -32,9 +34,14 @@ export class Placing {
     )
   }
 
-  keeps(service: Service): boolean {
+  keeps(service: Service, machine: string): boolean {
     const written = this.written(service, 'keep')
-    return written === undefined ? !this.failsOver(service) : written.text !== 'false'
+    if (written !== undefined) return written.text !== 'false'
+    if (this.failsOver(service)) return false
+    // A volume must not be in memory, so its host reports what it lacks.
+    if (service.mounts.some(({ kind }) => kind === 'volume')) return true
+    const driver = String(contentOf(this.driverOf(service, machine)))
+    return this.#options.canKeep?.(machine, driver, this.hostOf(service)) ?? true
   }
 
   /** Returns undefined if placement chooses the host. */
