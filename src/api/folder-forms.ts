@@ -12,7 +12,7 @@ import { isEntityPath, maxFileCount } from '#core/spec/stored-files.ts'
 import type { Service } from './contract.ts'
 import { digestOf } from './digest.ts'
 
-type Queries = Pick<Service, 'topology'>
+type Queries = Pick<Service, 'topology' | 'show'>
 
 /** The errors of a VIOLIN that is new, belongs to others, or has files that this host lacks. */
 const noTopology: readonly ErrorCode[] = ['unknown-violin', 'ambiguous-name', 'not-owner', 'refused']
@@ -23,7 +23,7 @@ export interface ChosenForms {
   readonly notes: readonly string[]
 }
 
-/** With `update`, a folder whose links run as copies gets its links. Throws ViolinError. */
+/** With `update`, a folder whose links run as copies gets its links, except during an upgrade. Throws ViolinError. */
 export async function chooseFolderForms(
   service: Queries,
   topology: Topology,
@@ -47,7 +47,8 @@ export async function chooseFolderForms(
     const asFiles = present.filter((folder) => folder.source === source && folder.archive === undefined)
     const list = asFiles.length === 0 ? null : await listArchive(archive, mounts.length)
     const isUnchanged = list !== null && asFiles.some(({ files }) => hasSameContents(files, list.files))
-    if (!isUnchanged || (list.copiedLinks > 0 && update)) continue
+    if (!isUnchanged) continue
+    if (list.copiedLinks > 0 && update && !(await awaitsRenewal(service, topology))) continue
     listed.set(key, list.files)
     if (list.copiedLinks > 0)
       notes.push(
@@ -62,6 +63,10 @@ export async function chooseFolderForms(
     return shared === undefined ? entity : { ...entity, shared }
   })
   return { topology: { ...topology, entities }, notes }
+}
+
+async function awaitsRenewal(service: Queries, { name }: Topology): Promise<boolean> {
+  return (await service.show({ name })).olderSlices !== undefined
 }
 
 function foldersOf(topology: Topology | null): SharedFolder[] {

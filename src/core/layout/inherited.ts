@@ -5,7 +5,7 @@
  * No edit may be lost. So a digest counts only while the machine has the values that the same `up` left it with, and every
  * new result of the same reader counts as an edit.
  */
-import { isMachine } from '../spec/drivers.ts'
+import { isMachine, isNamespace } from '../spec/drivers.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import type { ImageHash } from '../spec/image.ts'
 import type { SpecEntity, Topology, TopologyEntity } from '../spec/spec.ts'
@@ -19,7 +19,12 @@ export interface Inherited {
   readonly words: readonly string[]
   /** The file sets with its files; empty: the record contains them. */
   readonly fileSets: readonly ImageHash[]
+  /** It differs only in the memory that release 0.6.0 added for its image. Less memory is not worth a restart. */
+  readonly hasOnlyMoreMemory: boolean
 }
+
+/** The effect of `up --update`. `upgrade`: the VIOLIN has slices of the previous release, which the command renews. */
+export type Update = 'none' | 'upgrade' | 'values'
 
 /** The digests of a machine's input at one `up`, and of the result. */
 export interface Reading {
@@ -51,7 +56,8 @@ export function findInherited(
   { entities }: Topology,
   readings: ReadonlyMap<string, Reading>,
   machines: ReadonlyMap<string, RunningMachine>,
-  images: ReadonlyMap<string, ImageHash>
+  images: ReadonlyMap<string, ImageHash>,
+  update: Update
 ): Inherited[] {
   return entities.filter(isMachine).flatMap((entry) => {
     const machine = machines.get(entry.name)
@@ -63,14 +69,30 @@ export function findInherited(
       present.image === wanted.image && running.image.hash !== (images.get(entry.image) ?? null)
     // The user has built or pulled the image again.
     if (hasNewImage && machine.isDefinedHere) return []
-    const expected = withPlainImage(present, wanted)
+    // Memory that limits no program was not written in the file, so its size is no edit.
+    const isRaised = hasMoreMemory(running, wanted) && !present.limitsPrograms
+    const { memoryMiB } = isRaised ? wanted : present
+    const expected = { ...withPlainImage(present, wanted), memoryMiB }
     const kept = keepsByDigest(last, readings.get(entry.name))
       ? present
       : keptByValues(entry, present, expected)
     if (kept === null) return []
     const words = [...(hasNewImage ? [`image ${kept.image}`] : []), ...differences(kept, wanted)]
-    return words.length === 0 ? [] : [{ entity: withValues(entry, kept, running), words, fileSets }]
+    if (words.length === 0) return []
+    const hasOnlyMoreMemory = isDeepEqual(words, ['memory']) && hasMoreMemory(running, wanted)
+    if (!hasOnlyMoreMemory && getsNewValues(running, update)) return []
+    return [{ entity: withValues(entry, kept, running), words, fileSets, hasOnlyMoreMemory }]
   })
+}
+
+/** New values restart a machine. During an upgrade, that must not cost the files of a machine without `keep:`. */
+function getsNewValues({ keptSince }: SpecEntity, update: Update): boolean {
+  return update === 'values' || (update === 'upgrade' && keptSince !== undefined)
+}
+
+/** Release 0.6.0 raised the memory of a `netns` machine, because it copied the image there. */
+function hasMoreMemory(running: SpecEntity, wanted: MachineValues): boolean {
+  return isNamespace(running) && running.image.hash !== null && running.memoryMiB > wanted.memoryMiB
 }
 
 /**

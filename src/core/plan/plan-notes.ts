@@ -15,6 +15,7 @@ export function planNotes(
   spec: Pick<Spec, 'entities'>
 ): string[] {
   const started = startedBy(changes)
+  const renewable = inherited.filter(({ hasOnlyMoreMemory }) => !hasOnlyMoreMemory)
   return grouped([
     ...entities.flatMap(({ name, written = {} }) => {
       const converted = [
@@ -30,7 +31,7 @@ export function planNotes(
         { name, text: `boots the init of its image in a virtual machine (${driver}, ${memoryMiB} MiB)` }
       ]
     }),
-    ...inherited.map(({ entity: { name }, words }) => ({
+    ...renewable.map(({ entity: { name }, words }) => ({
       name,
       text: `kept from an earlier release: ${words.join(', ')}; \`violin up --update\` renews these, which can restart the machine`
     }))

@@ -8,7 +8,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { withGuests } from '#core/layout/doors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ImageHash } from '#core/spec/image.ts'
-import { findInherited, type Inherited, type RunningMachine } from '#core/layout/inherited.ts'
+import { findInherited, type Inherited, type RunningMachine, type Update } from '#core/layout/inherited.ts'
 import { withInits } from '#core/layout/inits.ts'
 import { keptQemuImages } from '#core/layout/kept-disks.ts'
 import { withPlainImages } from '#core/layout/plain-images.ts'
@@ -121,7 +121,7 @@ export class Planner {
   }
 
   /** Throws ViolinError if the topology cannot be placed. */
-  async resolve(opened: OpenedTopology, existing: ViolinView | null, update: boolean): Promise<Planned> {
+  async resolve(opened: OpenedTopology, existing: ViolinView | null, update: Update): Promise<Planned> {
     const { topology } = opened
     const tooLarge = sizeProblem(topology)
     if (tooLarge !== null) throw new ViolinError('too-large', tooLarge, sizeRemedy)
@@ -208,7 +208,7 @@ export class Planner {
   async #resolve(
     { topology, fileSets }: OpenedTopology,
     existing: ViolinView | null,
-    update: boolean
+    update: Update
   ): Promise<Planned> {
     const hosts = await this.#placementHosts(topology, existing, update)
     const running = existing && this.#parts.images.topologyFiles.specOf(existing)
@@ -218,9 +218,8 @@ export class Planner {
     const programs = this.#parts.images.programsOf(topology.entities, images)
     const entries = withInits(withPlainImages(topology, programs, []), programs, [])
     const readings = readingsOf(entries)
-    const inherited = update
-      ? []
-      : findInherited(entries, readings, this.#runningMachines(existing, running), images)
+    const machines = this.#runningMachines(existing, running)
+    const inherited = findInherited(entries, readings, machines, images, update)
     const needs = await this.#parts.images.needsOf([...images, ...keptImages(inherited, formerSpec)])
     const { view, thread } = this.#parts.records
     const runs = (existing && view.runs.get(existing.id)) ?? new Map()
@@ -281,13 +280,13 @@ export class Planner {
   async #placementHosts(
     topology: Topology,
     existing: ViolinView | null,
-    update: boolean
+    update: Update
   ): Promise<readonly PlacementHost[]> {
     const { peers, records, loads, roundTrips } = this.#parts
     await peers.connectNamed(hostsNamedIn(topology))
     const hasCopies = topology.entities.some(({ snapshotSeconds }) => snapshotSeconds !== undefined)
     const unrenewed =
-      existing === null || update || !hasCopies ? [] : await hostsToRenew(this.#parts, existing)
+      existing === null || update !== 'none' || !hasCopies ? [] : await hostsToRenew(this.#parts, existing)
     const hosts = (await roundTrips.addTo(await loads.placementHosts())).map((host) => ({
       ...host,
       isPrevious: unrenewed.includes(host.id) || !records.hasCapability(host.id, 'thisRelease')

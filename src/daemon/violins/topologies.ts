@@ -6,6 +6,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { WantedPort } from '#core/doors/port-choice.ts'
 import { withoutFormerHosts } from '#core/files/carried-files.ts'
+import type { Update } from '#core/layout/inherited.ts'
 import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
@@ -91,7 +92,7 @@ export class Topologies {
   async plan(requested: Topology, update: boolean = false): Promise<Plan> {
     const opened = await this.#parts.images.topologyFiles.open(requested)
     const { topology } = opened
-    const planned = await this.#resolve(opened, update)
+    const planned = await this.#resolve(opened, await this.#effectOf(update, topology))
     const { existing, next: spec, refusal } = planned
     const owner = signingKeyFor(this.#parts.host.ownerKeys, existing).signer
     if (existing === null || !isDeepEqual(existing.spec, spec))
@@ -118,6 +119,12 @@ export class Topologies {
       existing ?? { owner: owner.publicKey, sharing: null }
     )
     return { ...plan, refused: { message, remedy } }
+  }
+
+  async #effectOf(update: boolean, { name }: Topology): Promise<Update> {
+    if (!update) return 'none'
+    const existing = this.#planner.findExisting(name)
+    return existing !== null && (await hostsToRenew(this.#parts, existing)).length > 0 ? 'upgrade' : 'values'
   }
 
   /** Returns what a lab would replace only because it has the same name. */
@@ -163,10 +170,11 @@ export class Topologies {
   ): AsyncGenerator<Progress, void, void> {
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
+    const effect = await this.#effectOf(update, requested)
     const opened = await this.#parts.images.topologyFiles.open(requested)
     const { topology } = opened
     if (update) yield* this.#renewBeforeChange(opened, deadline, timeoutMs)
-    const { planned, violin } = await this.#sign(opened, update)
+    const { planned, violin } = await this.#sign(opened, effect)
     await this.#onApplied(violin)
     await this.labs.remember(violin.id, topology)
     const plan = this.#formatPlan(topology, planned)
@@ -218,18 +226,18 @@ export class Topologies {
     }
   }
 
-  /** Renews the slices of the previous release before a change whose machines they could not start, or whose files they would lose. */
+  /** Renews the slices of the previous release before a change starts machines, which may need this release. */
   async *#renewBeforeChange(
     opened: OpenedTopology,
     deadline: AbortSignal,
     timeoutMs: number
   ): AsyncGenerator<Progress> {
-    const { violins, waiting } = this.#parts
+    const { waiting } = this.#parts
     const existing = this.#planner.findExisting(opened.topology.name)
     const hosts = existing === null ? [] : await hostsToRenew(this.#parts, existing)
     if (existing === null || hosts.length === 0) return
-    const { next, away } = await this.#resolve(opened, true)
-    if ((await this.#findLack(existing, next, await violins.statusesOf(existing), false)) === null) return
+    const { changes, away } = await this.#resolve(opened, 'upgrade')
+    if (startedBy(changes).size === 0) return
     const starts = waiting.waitUntilRunning(existing, { kind: 'all', away }, deadline, timeoutMs)
     yield* renewSlices(this.#parts, existing, hosts, starts, deadline)
   }
@@ -248,7 +256,7 @@ export class Topologies {
   /** Plans the changes for a topology, and signs the new version. */
   #sign(
     opened: OpenedTopology,
-    update: boolean
+    update: Update
   ): Promise<{ readonly planned: Tried; readonly violin: ViolinView }> {
     const { topology } = opened
     return this.#editor.inTurn(async () => {
@@ -275,7 +283,9 @@ export class Topologies {
         await this.#parts.binds.set(violin.id, planned.grant)
         await this.#parts.doors.agreed.set(violin.id, spec.entities)
         const others = new Set(
-          existing === null || update ? [] : this.#defined.others(existing).map(({ name }) => name)
+          existing === null || update === 'values'
+            ? []
+            : this.#defined.others(existing).map(({ name }) => name)
         )
         const started = startedBy(planned.changes)
         await this.#defined.update(violin, (name) => started.has(name) || !others.has(name))
@@ -317,13 +327,13 @@ export class Topologies {
     })
   }
 
-  async #resolve(opened: OpenedTopology, update: boolean): Promise<Tried> {
+  async #resolve(opened: OpenedTopology, update: Update): Promise<Tried> {
     const { topology } = opened
     const existing = this.#planner.findExisting(topology.name)
     this.#editor.assertOwnerValid(existing)
     const planned = await this.#planner.resolve(opened, existing, update)
     const grant = this.#parts.binds.grantFor(existing?.id, topology, planned.loaded)
-    const next = await this.#nextSpec(topology, planned, update)
+    const next = await this.#nextSpec(topology, planned, update !== 'none')
     const afterMoves = { spec: withoutFormerHosts(next), loaded: withoutFormerHosts(planned.loaded) }
     const forecast = await this.#parts.dryRuns.ofVersion({ ...planned, ...afterMoves }, topology.labFolder)
     const warnings = [...forecast.displaced, ...planned.warnings, ...forecast.warnings]

@@ -20,6 +20,23 @@ test('a renewal keeps the new and the deleted files of a root', async () => {
   await inside(home, 'net/a', 'sed', '-i', 's/page/edited/', '/usr/share/site/page')
 })
 
+test('machines keep their files although the previous release raised their memory for the image', async () => {
+  await using lab = await meshWithImage(release, 'home')
+  const home = lab.host('home')
+  await importImage(home, ['var/large', Buffer.alloc(60 * 2 ** 20, 'x')])
+  const hosts = 'a: { lan: l }, limited: { lan: l, memory: 100M }, kept: { lan: l, keep: true }'
+  const project = projectOf(lab, hosts)
+  const names = ['a', 'limited', 'kept']
+  await home.violin('up', project)
+  for (const name of names) await inside(home, `net/${name}`, 'sh', '-ec', changes)
+  await upgrade(home)
+  assert.doesNotMatch(await home.violin('plan', project, '--update'), /loses|kept from/)
+  for (const flags of [['--update'], ['--update'], []]) {
+    await home.violin('up', project, ...flags)
+    for (const name of names) await assertChanged(home, name)
+  }
+})
+
 test('a newly imported image needs the renewal, which then starts it', async () => {
   await using lab = await meshWithImage(release, 'home')
   const home = lab.host('home')

@@ -69,3 +69,24 @@ test('a full machine is refused and keeps running, and a failed machine delays n
   assert.equal((await show(home, 'net')).olderSlices, undefined)
   assert.equal(await inside(home, 'net/a', 'cat', '/root/note'), 'mine')
 })
+
+test('machines whose input this release reads differently keep their files and their values', async () => {
+  await using lab = await Lab.create([{ name: 'home', delayMs: nearMs }])
+  const home = lab.host('home')
+  home.program = release.program
+  await lab.foundMesh()
+  const project = writeFiles(join(lab.plan.folder, 'net'), {
+    'net.clab.yml': '{ name: net, topology: { nodes: { a: { kind: linux, env-files: [a.env] } } } }',
+    'a.env': 'FIRST=1\nSECOND=$FIRST\n'
+  })
+  const up = (...flags: string[]) =>
+    home.violin('up', project, '--driver', 'uml', '--pull', 'never', '--yes', ...flags)
+  await up()
+  await inside(home, 'net/a', 'sh', '-c', 'echo mine >/root/note')
+  await upgrade(home)
+  await up('--update')
+  assert.equal((await show(home, 'net')).olderSlices, undefined)
+  assert.equal(await inside(home, 'net/a', 'sh', '-c', 'cat /root/note; echo $SECOND'), 'mine\n$FIRST')
+  await up('--update')
+  assert.equal(await inside(home, 'net/a', 'sh', '-c', 'echo $SECOND'), '1')
+})
