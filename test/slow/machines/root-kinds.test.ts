@@ -25,6 +25,7 @@ const lower = await layerOf([
   ['data/hidden', 'lower'],
   ['data/deleted', 'lower'],
   ['data/replaced/old', 'lower'],
+  ['run/.hidden', 'dot'],
   ['usr/share/page', 'page', { mode: 0o644 }]
 ])
 const layers = [lower, await layerOf([['data/.wh.hidden']])]
@@ -78,6 +79,11 @@ for (const from of kinds)
       assert.equal(await target.sh(listing), expected, to)
     }
   })
+
+test('a /run that has only hidden files keeps them', async () => {
+  await using machine = await start('overlay on disk')
+  assert.equal(await machine.sh('cat /run/.hidden'), 'dot')
+})
 
 test('the changes are in memory from Linux 6.6 on, and on the disk before', async () => {
   const [major = 0, minor = 0] = readFileSync('/proc/sys/kernel/osrelease', 'utf8').split('.').map(Number)

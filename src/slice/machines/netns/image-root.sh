@@ -82,7 +82,7 @@ mount -o bind "merged$own_folder" "merged$own_folder"
 mount -o remount,bind,ro "$staging/merged$own_folder"
 
 # /run is in memory, also with `keep:`. An image has the folders there that its servers need.
-if exists merged/run/*; then cp -a merged/run/. /run; fi
+if exists merged/run/* || exists merged/run/.[!.]* || exists merged/run/..?*; then cp -a merged/run/. /run; fi
 for path in $mounts; do
   [ -d "merged$path" ] || mkdir "merged$path"
   mount -o rbind "$path" "merged$path"
