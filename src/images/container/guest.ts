@@ -1,5 +1,5 @@
 /** Builds the top layer of a container image, with what machines need: mount points, and busybox for missing commands. */
-import { dirname } from 'node:path/posix'
+import { dirname, join } from 'node:path/posix'
 import { parentFolders } from '#core/spec/stored-files.ts'
 import {
   type FileNode,
@@ -46,7 +46,7 @@ export function guestLayer(layers: readonly FolderNode[], busybox: Busybox): Fol
   for (const path of foldersWithWhiteouts(layers))
     if (!emptyFolders.some((empty) => `${path}/`.startsWith(`${empty}/`))) layer.repeatFolder(path)
   for (const path of emptyFolders) layer.putEmptyFolder(path, 0o755)
-  if (nodeAt(image, 'run')?.kind !== 'folder') layer.putEmptyFolder('run', 0o755)
+  if (nodeAt(image, 'run')?.kind !== 'folder') addRunFolder(layer, image)
   for (const [path, mode] of Object.entries(usualFolders))
     if (nodeAt(image, path) === null) layer.putEmptyFolder(path, mode)
   if (nodeAt(image, 'etc') === null) layer.putEmptyFolder('etc', 0o755)
@@ -60,6 +60,15 @@ export function guestLayer(layers: readonly FolderNode[], busybox: Busybox): Fol
     for (const name of ownLinks) layer.putLink(`lib/${name}`, `/usr/lib/${name}`)
   addCommands(layer, image, busybox)
   return layer.root
+}
+
+/** Machines mount /run, so it must be a folder. If the image has a link there, each entry of its target gets a link. */
+function addRunFolder(layer: TopLayer, image: FolderNode): void {
+  layer.putEmptyFolder('run', 0o755)
+  const target = resolve(image, 'run')
+  if (target?.node.kind !== 'folder') return
+  for (const name of target.node.children.keys())
+    if (name !== 'violin') layer.putLinkAt(`run/${name}`, join('/', target.path, name))
 }
 
 function foldersWithWhiteouts(layers: readonly FolderNode[]): Set<string> {
@@ -104,7 +113,12 @@ class TopLayer {
   }
 
   putLink(path: string, target: string): void {
-    this.put(path, { kind: 'link', attributes: ofRoot(0o777), target })
+    this.putLinkAt(this.#placeOf(path), target)
+  }
+
+  /** Follows no link of the image, for a path in a folder that replaces one. */
+  putLinkAt(place: string, target: string): void {
+    this.#builder.add(place, { kind: 'link', attributes: ofRoot(0o777), target })
   }
 
   /** Adds a folder as the image has it, unless a later layer has replaced it. */

@@ -76,6 +76,17 @@ function targetAt(root: FolderNode, path: string): string | null {
   return node?.kind === 'link' ? node.target : null
 }
 
+test('a link at /run becomes a folder that leads to the entries of its target', async (t) => {
+  const root = await new World(t).layers([
+    ['var/run/app/pid', '1'],
+    ['var/run/violin', 'reserved'],
+    ['run', '', { type: 'symlink', linkname: 'var/run' }]
+  ])
+  assert.equal(nodeAt(root, 'run')?.kind, 'folder')
+  assert.equal(nodeAt(root, 'run/app/pid')?.kind, 'file')
+  assert.equal(nodeAt(root, 'run/violin'), null)
+})
+
 test('all formats and compressions of an image give the same image', async (t) => {
   const world = new World(t)
   const layers = [

@@ -47,6 +47,8 @@ const layers = [
     ['data/secret', 'secret', { mode: 0o600, mtime }],
     ['srv/var/'],
     ['var', '', { type: 'symlink', linkname: 'srv/var' }],
+    ['srv/var/run/app', 'app'],
+    ['run', '', { type: 'symlink', linkname: 'var/run' }],
     ['long', '', { type: 'symlink', linkname: longTarget }],
     ...manyNames.map((name): Entry => [name, name])
   ]),
@@ -103,6 +105,7 @@ for (const name of ['s/plain', 's/kept']) {
     assert.equal(await sh(`cd /data; cat link same secret "$(printf 'caf\\351')"`), 'ownownsecretlatin')
     assert.equal(await sh('cat /many/*'), manyNames.toSorted().join(''))
     assert.equal(await sh('cat /small/* | sort -n'), [...Array(smallLayers).keys()].join('\n'))
+    assert.equal(await sh('cat /run/app'), 'app')
     await sh('cmp /opt/ping /usr/lib/violin/busybox')
   })
 
