@@ -67,3 +67,16 @@ test('a machine moves from a host of the previous release with its files, and no
   )
   await assertChanged(old, 'a')
 })
+
+test('a renewal keeps the changed mode of a folder below /usr, and the modes of the image', async () => {
+  await using lab = await meshWithImage(release, 'home')
+  const home = lab.host('home')
+  await importImage(home, ['usr/private/', '', { mode: 0o750 }])
+  const project = projectOf(lab, 'a: { lan: l }')
+  await home.violin('up', project)
+  await inside(home, 'net/a', 'chmod', '700', '/usr/local/bin')
+  await upgrade(home)
+  await home.violin('up', project, '--update')
+  const script = 'cd /usr; stat -c %a local/bin private share/site; find . -maxdepth 1 -name ".?*"'
+  assert.equal(await inside(home, 'net/a', 'sh', '-c', script), '700\n750\n750')
+})

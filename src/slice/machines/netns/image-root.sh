@@ -38,10 +38,11 @@ hide_deleted() {
 # Release 0.6.0 mounted the entries of /usr, so its copies have empty files and folders in their places.
 remove_mount_point() {
   local path="$1"
-  exists "merged$path" || case $path in /usr/.owned | /usr/.writable) ;; *) return 0 ;; esac
+  exists "merged$path" || return 0
   if is_folder "upper$path"; then
     each_entry upper "$path" remove_mount_point
-    rmdir --ignore-fail-on-non-empty "upper$path"
+    # A mount point has these attributes. With others, the folder was writable, and the machine may have changed it.
+    [ "$(stat -c '%a %u:%g' "upper$path")" != '755 0:0' ] || rmdir --ignore-fail-on-non-empty "upper$path"
   elif [ -f "upper$path" ] && [ ! -L "upper$path" ] && [ ! -s "upper$path" ]; then
     rm "upper$path"
   fi
@@ -65,7 +66,10 @@ is_opaque() { getfattr -n user.overlay.opaque "$1" 2>&1 | grep -q '^user'; }
 if [ "$copy_content" != changes ]; then
   [ -z "$lower_folders" ] || mount -t overlay -o "userxattr,lowerdir=$lower_folders:work" overlay merged
   each_entry merged '' hide_deleted
-  [ "$copy_content" = whole-root ] || ! is_folder upper/usr || each_entry upper /usr remove_mount_point
+  if [ "$copy_content" != whole-root ] && is_folder upper/usr; then
+    rmdir upper/usr/.owned upper/usr/.writable 2>/dev/null || :
+    each_entry upper /usr remove_mount_point
+  fi
   [ -z "$lower_folders" ] || umount merged
 fi
 
