@@ -118,7 +118,7 @@ describe('a suggestion', async () => {
     for (const [line, right] of Object.entries({
       'compose -f lab.yaml config': 'plan lab.yaml',
       'compose -f lab.yaml up -d': 'up lab.yaml',
-      'down -v --remove-orphans': 'down',
+      'down -v --remove-orphans': 'down -v',
       'log -f web': 'logs web -f',
       'lstart -d my-lab': 'up my-lab',
       "exec -t lab.yaml --cmd 'ip a'": 'exec NAME/MACHINE -- ip a',
