@@ -55,6 +55,13 @@ test('a healthy host has checks, but no problems', () => {
   )
 })
 
+test('a clock that differs from those of most neighbours is a problem', () => {
+  const aheadBy = (clockAheadMs: number) =>
+    problemsWith({ hosts: [host('here', { clockAheadMs }), host('there')] })
+  assert.deepEqual(aheadBy(1_000), [])
+  assert.match(aheadBy(-360_000)[0]?.detail ?? '', /^360\.0 s behind/)
+})
+
 test('failed machines and lost hosts are problems, but stopped machines and hosts that left are not', () => {
   const stopped = { name: 'a', state: 'stopped', reason: 'stopped by its owner' }
   const hosts = [host('here'), host('h1', { state: 'dead' }), host('h2', { state: 'left' })]
