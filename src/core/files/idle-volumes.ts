@@ -8,7 +8,7 @@ import type { MeshView } from '../records/view.ts'
 import type { Spec } from '../spec/spec.ts'
 import type { SpecVolume } from '../spec/volumes.ts'
 import type { RunsRecord } from '../records/record.ts'
-import { expectedKeeper, keptOf } from './kept-files.ts'
+import { expectedKeeper, keptOf, startedOn } from './kept-files.ts'
 import type { TrashOrigin } from './trash.ts'
 
 /** Identifies the files of a volume of a given name. */
@@ -47,27 +47,42 @@ export function heirOf(
     const volumes = spec?.entities.flatMap((entity) => entity.volumes ?? [])
     const heir = volumes?.find((one) => one.name === name && isSameFiles(one.from, files))
     // After a rollback or a restore, the volume has other files.
-    if (heir !== undefined && heir.replaces === undefined) return { violin: id, since: heir.since }
+    if (heir !== undefined && isInherited(heir)) return { violin: id, since: heir.since }
   }
   return undefined
 }
 
-/** Returns the place of each named volume that a VIOLIN mounts. */
+/**
+ * Returns the place of each named volume that a VIOLIN mounts. A move that was given up can have left the volume on a host that
+ * no record names. So the hosts of its former place stay until one of its machines has started.
+ */
 export function placesOf(
   violin: ViolinId,
   spec: Spec,
-  runs: ReadonlyMap<HostId, RunsRecord>
+  runs: ReadonlyMap<HostId, RunsRecord>,
+  formerPlaceOf: (volume: string) => VolumePlace | undefined
 ): Map<string, VolumePlace> {
   const places = new Map<string, VolumePlace>()
-  for (const { machine, volume } of spec.entities.flatMap(keptOf)) {
+  for (const uses of Map.groupBy(spec.entities.flatMap(keptOf), ({ key }) => key).values()) {
+    const volume = uses[0]?.volume
     if (volume === undefined || volume.scope !== undefined) continue
     const { name, since, from, replaces } = volume
-    const known = places.get(name)?.hosts ?? []
-    const hosts = new Set([...known, expectedKeeper(machine, runs) ?? [], machine.hosts[0] ?? []].flat())
+    const machines = uses.map(({ machine }) => machine)
+    const hasStarted = machines.some((machine) => startedOn(machine, runs) !== undefined)
+    const hosts = new Set([
+      ...machines.flatMap((machine) => expectedKeeper(machine, runs) ?? []),
+      ...machines.flatMap((machine) => machine.hosts),
+      ...(hasStarted ? [] : (formerPlaceOf(name)?.hosts ?? []))
+    ])
     const former = replaces === undefined ? from : { violin, since: replaces }
     places.set(name, { hosts: [...hosts], files: [{ violin, since }, ...(former ? [former] : [])] })
   }
   return places
+}
+
+/** Returns whether a volume must not be created, because `up` has found its files. */
+export function isInherited({ from, replaces }: SpecVolume): boolean {
+  return from !== undefined && replaces === undefined
 }
 
 /** Chooses among the idle volumes of one name. Others than those of its place are outdated. */

@@ -93,7 +93,8 @@ export function expectedKeeper(
   return startedOn(entity, runs) ?? entity.keptOn
 }
 
-function startedOn(
+/** Returns the host that has started an entity in its current generation. */
+export function startedOn(
   { name, generation }: SpecEntity,
   runs: ReadonlyMap<HostId, RunsRecord>
 ): HostId | undefined {

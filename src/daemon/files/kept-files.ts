@@ -8,7 +8,7 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
-import { heirOf } from '#core/files/idle-volumes.ts'
+import { heirOf, isInherited } from '#core/files/idle-volumes.ts'
 import {
   expectedKeeper,
   findKept,
@@ -435,6 +435,13 @@ export class KeptFiles {
         'timeout',
         `its files are on ${nameOf(place.host)}, which does not answer`,
         `start that host, or give the files up: violin ${reset}`
+      )
+    const isGone = place.kind === 'create' && place.lostOn !== null && hasLeft(place.lostOn)
+    if (place.kind === 'create' && volume !== undefined && isInherited(volume) && !isGone)
+      throw new ViolinError(
+        'refused',
+        `no host has its volume ${volume.name}`,
+        `to search again, run \`violin down ${violin.name}\` and \`violin up\``
       )
     // The next attempt finds them.
     if (place.kind === 'create' && volume === undefined && (await this.#reclaimOnAny(violin, entity, id)))

@@ -16,6 +16,7 @@ import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { findKept, holdTimeoutMs, type Kept, type KeptState } from '#core/files/kept-files.ts'
 import { generationOf } from '#core/run/claims.ts'
 import { runsOlderRelease } from '#core/spec/releases.ts'
+import { volumeNameOf } from '#core/spec/volumes.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
 import { firstLine } from '../local/first-line.ts'
@@ -220,7 +221,9 @@ export class KeptHandover {
     const { store, log } = this.#parts
     return store.inTurn(id, async () => {
       const hold = this.#holds.get(keyOf(id))
-      if (hold?.to === to && hold.transfer === transfer) {
+      // An idle volume stays here, where `up` may have found it already.
+      const isIdle = volumeNameOf(id.entity) !== null && this.#usesOf(id).length === 0
+      if (hold?.to === to && hold.transfer === transfer && !isIdle) {
         await store.setNote(id, { kind: 'moved', to, transfer }).finally(() => this.#endHold(id, hold))
         // The machine would wait for the removal.
         store
@@ -236,20 +239,23 @@ export class KeptHandover {
   }
 
   /** Returns another machine that uses a volume here, and does not move. A move begins a new generation, but a drain does not. */
-  #stayingUser({ violin, entity: key }: KeptId, except: string): string | undefined {
+  #stayingUser(id: KeptId, except: string): string | undefined {
     const { self, records, claimOf } = this.#parts
     if (records.view.members.get(self)?.body.draining === true) return undefined
-    const users = findKept(records.view.violins.get(violin)?.spec, key).map(({ machine }) => machine)
+    const users = this.#usesOf(id).map(({ machine }) => machine)
     return users.find(({ name, generation }) => {
-      const claim = claimOf(violin, name)
+      const claim = claimOf(id.violin, name)
       return name !== except && claim > 0 && generationOf(claim) === generation
     })?.name
   }
 
-  #assertMayRun({ violin, entity: key, since }: KeptId, name: string, host: HostId): Kept {
-    const uses = findKept(this.#parts.records.view.violins.get(violin)?.spec, key)
-    const kept = uses.find(({ machine }) => machine.name === name)
-    if (kept?.since === since && kept.machine.hosts.includes(host)) return kept
+  #usesOf({ violin, entity: key }: KeptId): Kept[] {
+    return findKept(this.#parts.records.view.violins.get(violin)?.spec, key)
+  }
+
+  #assertMayRun(id: KeptId, name: string, host: HostId): Kept {
+    const kept = this.#usesOf(id).find(({ machine }) => machine.name === name)
+    if (kept?.since === id.since && kept.machine.hosts.includes(host)) return kept
     throw new ViolinError('refused', `the record there does not list this host for ${name}`, 'it is retried')
   }
 }

@@ -87,6 +87,9 @@ export class StoredVolumes {
     const isAsked = (id: KeptId): boolean =>
       this.#mayUse(id, from) &&
       (asked.violin === undefined || asked.violin === store.labelOf(id)?.origin.name)
+    // `up` must not find an idle volume in a place that it is about to leave.
+    const idle = store.all().filter((id) => isAsked(id) && this.#usersOf(id).length === 0)
+    for (const id of idle) await store.inTurn(id, () => Promise.resolve())
     const volumes: StoredVolume[] = []
     for (const id of store.all().filter(isAsked).slice(0, maxListedVolumes))
       volumes.push(...(await this.#describe(id, asked.withSizes)))

@@ -35,15 +35,18 @@ export class Volumes {
     this.#parts = parts
     this.#places = new Table(parts.store, 'volume-places', asText)
     const { records, log } = parts
+    const remember = (violin: ViolinView): void => {
+      this.#remember(violin).catch((error: unknown) =>
+        log.warn('hosts of volumes not stored', { violin: violin.id, reason: errorData(error).message })
+      )
+    }
+    // The former daemon can have ended between storing a record and storing its places.
+    for (const violin of records.view.violins.values()) remember(violin)
     records.onChange((changed) => {
       const ids = changed.flatMap((record) =>
         record.kind === 'violin' || record.kind === 'runs' ? record.key : []
       )
-      for (const [id, violin] of records.view.violins)
-        if (ids.includes(id))
-          this.#remember(violin).catch((error: unknown) =>
-            log.warn('hosts of volumes not stored', { violin: id, reason: errorData(error).message })
-          )
+      for (const [id, violin] of records.view.violins) if (ids.includes(id)) remember(violin)
     })
   }
 
@@ -223,8 +226,9 @@ export class Volumes {
       !this.#parts.violins.isMine(violin)
     )
       return
+    const places = placesOf(id, spec, runs, (volume) => this.#placeOf(ownerHost, name, volume))
     await Promise.all(
-      Array.from(placesOf(id, spec, runs), ([volume, place]) =>
+      Array.from(places, ([volume, place]) =>
         this.#places.update(`${ownerHost}/${name}/${volume}`, JSON.stringify(place))
       )
     )
