@@ -1,7 +1,7 @@
 /** Copies files and folders to and from an entity, through sessions. */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { type FileHandle, lstat, mkdtemp, open, stat, writeFile } from 'node:fs/promises'
+import { type FileHandle, lstat, mkdtemp, open, readdir, stat, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { PassThrough, type Readable, Writable } from 'node:stream'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
@@ -153,7 +153,8 @@ export async function receiveFolder(
   onWarning: CopyOptions['onWarning']
 ): Promise<void> {
   const existing = await lstat(target).catch(() => null)
-  if (existing !== null)
+  const isEmptyFolder = existing?.isDirectory() === true && (await readdir(target)).length === 0
+  if (existing !== null && !isEmptyFolder)
     throw new ViolinError('refused', `${target} already exists`, 'remove it, or choose another folder')
   const part = await mkdtemp(`${target}.part-`)
   try {

@@ -1,10 +1,14 @@
 /** The volumes of Compose projects that the previous release has started become named volumes. */
 import assert from 'node:assert/strict'
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { TrashList } from '#api/trash.ts'
 import { Lab } from '#test-mesh/lab.ts'
+import { forBuilds, needs } from '../../support/abilities.ts'
+import { composeImage } from '../../support/compose-images.ts'
 import { testedDrivers } from '../../support/drivers.ts'
-import { nearMs, refused } from '../../support/world.ts'
+import { nearMs, refused, succeeded } from '../../support/world.ts'
 import { idle, importApp, Project } from '../compose/volume-project.ts'
 import { unpackRelease, upgrade } from './release.ts'
 import { writeFiles } from '../../daemon/up.ts'
@@ -102,3 +106,50 @@ test('a service without volumes keeps its root, and its copy of a bind', async (
   assert.match(await project.up(text, '--update'), /web may have written there/)
   assert.equal(await project.sh('web', 'cat /site/upload /note'), 'upload\nnote')
 })
+
+test(
+  'PostgreSQL keeps its rows in a bind without files, and then in the folder',
+  needs(...forBuilds),
+  async () => {
+    const input = readFileSync(await composeImage('postgres'))
+    await using lab = await Lab.create([{ name: 'home', delayMs: nearMs }])
+    const home = lab.host('home')
+    home.program = release.program
+    await lab.foundMesh()
+    succeeded(await home.runViolin(['image', 'import', '-'], { input }))
+    const project = new Project(home, 'shop', 'netns')
+    const folder = join(project.folder, 'pgdata')
+    mkdirSync(folder)
+    const text = `services:
+  db:
+    image: postgres:test
+    environment: { POSTGRES_PASSWORD: secret }
+    volumes: ['./pgdata:/var/lib/postgresql/data']
+    healthcheck: { test: [CMD-SHELL, pg_isready -h localhost] }`
+    const query = (sql: string): Promise<string> =>
+      project.sh('db', `psql -h localhost -U postgres -qAtc '${sql}'`)
+    const addRow = (): Promise<string> => query('insert into rows default values; select count(*) from rows')
+    await project.up(text)
+    await query('create table rows ()')
+    assert.equal(await addRow(), '1')
+
+    await upgrade(home)
+    assert.equal(await addRow(), '2')
+    await project.up(text, '--update')
+    assert.equal(await addRow(), '3')
+    const hidden = /files in \.\/pgdata would hide those that db has in the volume bind\.pgdata/
+    writeFiles(folder, { README: '' })
+    refused(await project.tryUp(text), hidden)
+    await project.down()
+    refused(await project.tryUp(text), hidden)
+    rmSync(join(folder, 'README'))
+    const [note = ''] = /to mount the folder.*/.exec(await project.up(text)) ?? []
+    assert.equal(await addRow(), '4')
+
+    for (const [, command = ''] of note.matchAll(/`violin (.+?)`/g)) await home.violin(...command.split(' '))
+    await project.up(text)
+    assert.equal(await addRow(), '5')
+    await project.sh('db', 'touch /var/lib/postgresql/data/mounted')
+    assert.ok(existsSync(join(folder, 'mounted')))
+  }
+)

@@ -3,9 +3,11 @@ import { existsSync, mkdirSync, readdirSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import { ignoring, reasonOf, ViolinError } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
 import { isBindFolder } from '#core/spec/binds.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { type BindUse, findBindUses, placingProblem, withOverlaps } from '#importer/formats/compose/binds.ts'
+import { volumeNameFor } from '#importer/formats/compose/mounts.ts'
 import type { PlacingOptions } from '#importer/formats/compose/placing.ts'
 import { isBelow } from '../../base/user-file.ts'
 import type { ConfirmOutside } from '../used-files.ts'
@@ -46,12 +48,16 @@ export class ProjectBinds {
     const { service, name, host, hostName, running } = situation
     const isHere = (on: string | null): boolean => on === host || on === hostName
     const folders = [...new Set(this.#uses.map(({ folder }) => folder))].filter(isBindFolder)
-    const [checked, idle] = await Promise.all([service.checkBinds({ folders }), this.#volumeNames(situation)])
+    const [checked, volumes] = await Promise.all([
+      service.checkBinds({ folders }),
+      this.#volumeNames(situation)
+    ])
+    for (const use of this.#uses) this.#assertHidesNoVolume(use, name, volumes)
     const problems = this.#problemsOf(
       (use) =>
         placingProblem(use, this.#open.project, { ...situation, isHere }) ??
         checked.problems[folders.indexOf(use.folder)] ??
-        formerFiles(use, name, running, idle)
+        formerFiles(use, name, running, volumes)
     )
     for (const [{ mount, source }, problem] of problems) {
       const kind = mount.kind === 'volume' ? 'a volume, and the folder stays empty' : 'a copy'
@@ -76,9 +82,32 @@ export class ProjectBinds {
     return withOverlaps(this.#uses, new Map(problems))
   }
 
-  async #volumeNames({ service, name }: BindSituation): Promise<string[]> {
-    if (!this.#uses.some(({ mount }) => mount.kind === 'volume')) return []
-    return (await service.volumes({ violin: name })).volumes.map((volume) => volume.name)
+  /** Returns the volumes that can stand for a folder. The request goes to all hosts, so it is spared if the services have their folders already. */
+  async #volumeNames({ service, name, running }: BindSituation): Promise<string[]> {
+    const hasFolder = ({ machines, mount }: BindUse): boolean => {
+      const { binds = [], shared = [] } = findByName(running?.entities ?? [], machines[0] ?? '') ?? {}
+      return mount.kind === 'folder' && [...binds, ...shared].some(({ path }) => path === mount.target)
+    }
+    if (this.#uses.every((use) => !use.mount.isWritable || hasFolder(use))) return []
+    // The list lacks the volumes of hosts that are off.
+    const mounted = running?.entities.flatMap(({ volumes = [] }) => volumes) ?? []
+    const { volumes } = await service.volumes({ violin: name })
+    return [...mounted, ...volumes].flatMap((volume) => volume.name ?? [])
+  }
+
+  /** A volume stands only for a folder without files. After any new file in that folder, the service would start without its own. */
+  #assertHidesNoVolume(
+    { service, mount, source }: BindUse,
+    violin: string,
+    volumes: readonly string[]
+  ): void {
+    const volume = volumeNameFor(this.#open.reader, source)
+    if (mount.kind !== 'folder' || !mount.isWritable || !volumes.includes(volume)) return
+    this.#open.reader.refuse(
+      mount.path,
+      `the files in ${this.#localOf(source)} would hide those that ${service.name} has in the volume ${volume}`,
+      `move them elsewhere, or give the volume up with ${removalCommands(violin, volume)}`
+    )
   }
 
   #writesOutside({ mount, folder }: BindUse): boolean {
@@ -120,21 +149,27 @@ export function createFolders(mounted: readonly BindUse[]): void {
 
 /** A mount would hide what a service has written to its copy or volume. Returns null if it has neither. */
 function formerFiles(
-  { service, machines, mount }: BindUse,
+  { service, machines, mount, folder }: BindUse,
   violin: string,
   running: Topology | null,
   volumes: readonly string[]
 ): string | null {
   const former = running?.entities.filter(({ name }) => machines.includes(name)) ?? []
-  const fetch = `violin cp ${violin}/${machines[0]}:${mount.target}`
+  const machine = `${violin}/${machines[0]}`
   if (mount.kind === 'volume') {
-    const hasFiles =
-      volumes.includes(mount.name ?? '') || former.flatMap(formerVolumesOf).includes(mount.target)
-    return hasFiles ? `${service.name} has files there; to mount the folder, fill it with \`${fetch}\`` : null
+    const volume = mount.name ?? ''
+    if (!volumes.includes(volume) && !former.flatMap(formerVolumesOf).includes(mount.target)) return null
+    // A running database would change its files during the copy, and acknowledge writes after it.
+    const fill = `\`violin fault kill ${machine}\`, \`violin cp ${machine}:${mount.target}/. ${folder}\``
+    return `${service.name} has files there; to mount the folder, run ${fill}, ${removalCommands(violin, volume)}`
   }
   if (!mount.isWritable || !former.some(({ shared }) => shared?.some(({ path }) => path === mount.target)))
     return null
-  return `${service.name} may have written there; to mount the folder, fetch those files with \`${fetch}\`, and run \`violin down\``
+  return `${service.name} may have written there; to mount the folder, fetch those files with \`violin cp ${machine}:${mount.target}\`, and run \`violin down\``
+}
+
+function removalCommands(violin: string, volume: string): string {
+  return `\`violin down ${violin}\` and \`violin volumes remove ${violin}/${volume}\``
 }
 
 /** Returns the real path that a folder has, or will have when it is created. */

@@ -104,12 +104,12 @@ function readBind(
     return { kind: 'folder', source, target, isWritable, path }
   if (!isWritable || posix.extname(source) !== '')
     reader.note(path, `${local} does not exist, so the service gets an empty folder`)
-  const name = volumeNameFor(posix.relative(reader.surroundings.folder, source))
-  return { kind: 'volume', name, bound: source, target, isWritable, path }
+  return { kind: 'volume', name: volumeNameFor(reader, source), bound: source, target, isWritable, path }
 }
 
 /** Returns the name of the volume that stands for a folder without files, such as `bind.data.pg` for `data/pg`. */
-function volumeNameFor(folder: string): string {
+export function volumeNameFor(reader: ComposeReader, source: string): string {
+  const folder = posix.relative(reader.surroundings.folder, source)
   const escaped = folder.replaceAll(/[^A-Za-z0-9/-]/g, (letter) => `_${letter.charCodeAt(0).toString(16)}`)
   const prefix = 'bind.'
   return prefix + escaped.replaceAll('/', '.').slice(prefix.length - maxVolumeName)
