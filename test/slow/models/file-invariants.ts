@@ -17,7 +17,7 @@ export const fileInvariants: Readonly<Record<string, Check>> = {
 
   *'acknowledged files and rows exist'(machine, found, now, step) {
     const { name, allowed, rows } = machine
-    const remains = differencesFromImage(found)
+    const remains = differencesFromImage(machine, found)
     if (allowed.files !== 'stay' && remains.length === 0) return
     const isCompared = (path: string): boolean => !isShared(path) && !(allowed.newNote && path === notePath)
     const changed = treeDifferences(part(machine.tree, isCompared), part(found.tree, isCompared))
@@ -31,6 +31,12 @@ export const fileInvariants: Readonly<Record<string, Check>> = {
       ? objectionToLoss(machine, changed.length > 0, now, step)
       : 'nothing allows it'
     if (objection !== null) yield `in ${name}, ${wrong.join(', ')}, but ${objection}`
+  },
+
+  *'rows in a named volume outlive the root'({ name, entry, allowed, rows }, found) {
+    if (entry.volumes === undefined || allowed.loss) return
+    const lost = rows.difference(found.rows).size
+    if (lost > 0) yield `in ${name}, ${lost} of ${rows.size} rows are missing`
   },
 
   *'changed files of the topology arrive'({ name, allowed, appliedNote }, { tree }) {
@@ -62,13 +68,13 @@ function hasText(tree: Tree, path: string, text: string): boolean {
 }
 
 /** Returns what shows that a machine has not started from its image and its topology alone. */
-function differencesFromImage({ tree, integrity }: Contents): string[] {
+function differencesFromImage({ entry }: Machine, { tree, integrity }: Contents): string[] {
   return [
     ...[...tree.keys()].filter(isWritten).map((path) => `'${path}' is back`),
     ...appFiles.flatMap((name) =>
       hasText(tree, `${appPath}/${name}`, name) ? [] : `'${appPath}/${name}' differs`
     ),
-    ...(integrity === 'absent' ? [] : ['the database is back'])
+    ...(integrity === 'absent' || entry.volumes !== undefined ? [] : ['the database is back'])
   ]
 }
 

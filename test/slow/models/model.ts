@@ -30,6 +30,8 @@ export interface Entry {
   shared?: { [sharedPath]: '' }
   users?: true
   keep?: true
+  /** A named volume for its database. Only with `keep:`. */
+  volumes?: Record<string, string>
   snapshot?: string
   restart?: 'on-failure'
   link?: { delay: string; send: { rate: string; discipline: string } }

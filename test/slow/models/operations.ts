@@ -179,6 +179,7 @@ const edits: readonly ((context: Context) => string)[] = [
   ({ random, model }) => `mtu: ${(model.mtu = random.pick([1_400, 1_500]))}`,
   ({ machine }) => toggle(machine, 'snapshot', '10s'),
   ({ machine }) => {
+    if (machine.entry.volumes !== undefined) return 'nothing'
     // A fault can end the machine before it is copied, which no event of a machine with `keep:` reports.
     machine.allowed.files = machine.entry.keep === true ? 'go' : 'may-go'
     return toggle(machine, 'keep', true)

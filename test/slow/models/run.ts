@@ -5,7 +5,7 @@ import { Lab } from '#test-mesh/lab.ts'
 import { Random } from '../../../sim/random.ts'
 import { buildTreeTool, treeToolPath } from '../../support/tree-tool.ts'
 import { nearMs } from '../../support/world.ts'
-import { type Contents, readContents, writeRows } from './contents.ts'
+import { busyFolder, type Contents, readContents, writeRows } from './contents.ts'
 import { Disks } from './disks.ts'
 import { extraOperations } from './extras.ts'
 import { type Fault, faults } from './faults.ts'
@@ -75,7 +75,7 @@ export async function runSeed(options: RunOptions): Promise<void> {
       if (!options.skip.includes(String(step)))
         now = await play(world, model, now, random, { ...options, log })
     }
-    await world.violin('delete', violin, '--yes')
+    await world.violin('down', violin, '--volumes', '--yes')
     await world.violin('trash', 'empty', '--yes')
     if (model.network !== null) await deleteNetwork(world, model)
     await eventually(async () =>
@@ -107,7 +107,8 @@ async function begin(world: World, random: Random): Promise<Model> {
     network: null,
     jetway: null
   }
-  for (const { entry } of model.machines) {
+  for (const { name, entry } of model.machines) {
+    if (entry.keep === true && random.chance(0.7)) entry.volumes = { [busyFolder]: `rows-${name}` }
     if (random.chance(0.5)) entry.users = true
     if (random.chance(0.3)) entry.shared = { [sharedPath]: '' }
     if (random.chance(0.2)) entry.files[treeToolPath] = buildTreeTool()
