@@ -129,6 +129,7 @@ async function warningAfterEmptyMove(...states: string[]) {
     hasDiskImage: () => false,
     folders: { fetch: (_move: unknown, fetchRoot: () => Promise<boolean>) => fetchRoot() },
     sharedFiles: { formerHosts: () => [] },
+    snapshots: { waitsFor: () => null },
     files: {
       otherHosts: (_violin: unknown, _entity: unknown, isWanted: () => boolean) => ['old'].filter(isWanted),
       ranOn: () => states.at(-1) === 'running',
