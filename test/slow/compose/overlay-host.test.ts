@@ -15,6 +15,8 @@ test('a service without volumes runs where its root cannot be kept', async () =>
   const script = `folder=${home.folder}
     mkdir -p -m 700 $folder $folder.lower $folder.upper $folder.work
     mount -t overlay -o lowerdir=$folder.lower,upperdir=$folder.upper,workdir=$folder.work overlay $folder
+    # Outside of this namespace, the lab cannot find the slice.
+    trap '"$@" leave --yes >&2' EXIT
     "$@" up ${project} >&2
     "$@" exec app/a -- echo runs`
   const { stdout } = succeeded(
