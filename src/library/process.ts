@@ -149,7 +149,7 @@ class RunningProcess implements EntityProcess {
 
   async #endedError(what: string): Promise<ViolinError> {
     const status = await this.#status
-    const errors = quoteErrors(String(this.stderr.read() ?? ''))
+    const errors = quoteErrors(String(this.stderr.read(this.stderr.readableLength) ?? ''))
     return new ViolinError(
       'refused',
       `${this.#what} ${what}, and ended with status ${status}${errors}`,

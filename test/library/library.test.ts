@@ -154,7 +154,7 @@ describe('a background program', () => {
   })
 
   it('explains a line that does not come', async () => {
-    await using failing = await net.spawn('a', 'echo broken >&2; exit 2')
+    await using failing = await net.spawn('a', 'printf bro >&2; sleep 0.2; echo ken >&2; exit 2')
     await assert.rejects(failing.waitForLine('ready'), {
       message: /"ready", and ended with status 2: broken$/
     })

@@ -26,7 +26,8 @@ export interface TakenSocket {
 export function takeSocket(socket: Socket): TakenSocket {
   try {
     const fd = check(fcntlCall(descriptorOf(socket), F_DUPFD_CLOEXEC, 'int', 0) as number, 'fcntl')
-    return { fd, received: Uint8Array.from((socket.read() as Buffer | null) ?? []) }
+    const received = socket.read(socket.readableLength) as Buffer | null
+    return { fd, received: Uint8Array.from(received ?? []) }
   } finally {
     socket.destroy()
   }

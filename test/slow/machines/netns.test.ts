@@ -402,10 +402,11 @@ test('a session transfers a megabyte unchanged in both directions', options, asy
 test('a slow reader receives all output of a program that has ended', options, async (context) => {
   const { machine, settled } = await start(context)
   await settled
-  // With one of these sizes the program ends while its last output is still in the pipe.
+  // With one of these sizes the program ends while its last output is still in the pipe, or in several buffered chunks.
   const sizes = [150_000, 200_000, 250_000, 300_000, 350_000]
   const received = sizes.map(async (size) => {
-    const script = `sleep 1000 & head -c ${size} /dev/zero`
+    const end = 'for piece in 1 2 3; do sleep 0.1; printf x; done'
+    const script = `sleep 1000 & head -c ${size - 3} /dev/zero; ${end}`
     const caller = await Caller.open(machine, { argv: ['sh', '-c', script] })
     await caller.stall(2_000)
     assert.equal(await caller.end(), 0)

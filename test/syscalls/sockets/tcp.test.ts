@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync } from 'node:fs'
+import { connect, createServer } from 'node:net'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import { takeSocket } from '#syscalls/sockets/tcp.ts'
 import { asNamespaceRoot, needs } from '../../support/abilities.ts'
 
 const program = `
@@ -35,3 +40,20 @@ for (const [what, command, expected] of [
     ]
     assert.equal(execFileSync('unshare', args, { encoding: 'utf8' }).trim(), expected)
   })
+
+test('a taken socket comes with all data that Node has read', async (context) => {
+  const server = createServer().listen(0, '127.0.0.1')
+  context.after(() => server.close())
+  await once(server, 'listening')
+  const client = connect({ host: '127.0.0.1', port: server.address().port, noDelay: true })
+  context.after(() => client.destroy())
+  const [socket] = await once(server, 'connection')
+  for (const piece of ['one ', 'two ', 'three']) {
+    const expected = socket.readableLength + piece.length
+    client.write(piece)
+    while (socket.readableLength < expected) await setImmediate()
+  }
+  const { fd, received } = takeSocket(socket)
+  closeSync(fd)
+  assert.equal(Buffer.from(received).toString(), 'one two three')
+})

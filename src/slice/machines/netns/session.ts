@@ -146,7 +146,7 @@ function send(bytes: Buffer, type: number, stream: Duplex): boolean {
  */
 function forwardRest({ source, fd, type }: Output, stream: Duplex): void {
   source.removeAllListeners('data').pause()
-  const buffered = source.read() as Buffer | null
+  const buffered = source.read(source.readableLength) as Buffer | null
   if (buffered !== null) send(buffered, type, stream)
   for (let count = 0; count < maxPipeBytes;) {
     const bytes = readPipe(source, fd)
