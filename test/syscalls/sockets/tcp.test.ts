@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync } from 'node:fs'
-import { connect, createServer } from 'node:net'
+import { type AddressInfo, connect, createServer } from 'node:net'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { takeSocket } from '#syscalls/sockets/tcp.ts'
@@ -45,7 +45,8 @@ test('a taken socket comes with all data that Node has read', async (context) =>
   const server = createServer().listen(0, '127.0.0.1')
   context.after(() => server.close())
   await once(server, 'listening')
-  const client = connect({ host: '127.0.0.1', port: server.address().port, noDelay: true })
+  const { port } = server.address() as AddressInfo
+  const client = connect({ host: '127.0.0.1', port, noDelay: true })
   context.after(() => client.destroy())
   const [socket] = await once(server, 'connection')
   for (const piece of ['one ', 'two ', 'three']) {
