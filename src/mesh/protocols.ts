@@ -44,6 +44,8 @@ export interface Protocols {
   'kept-state': 'the state of a volume, or of the root of a machine with `keep:`'
   'kept-files': 'these files'
   'kept-release': 'completes their handover'
+  'kept-copy': 'the newest copy of these files, for `snapshot:`'
+  'kept-copy-data': 'that copy'
   volumes: 'lists or deletes the volumes of a host'
   checkpoint: 'a step of a checkpoint or a rollback'
   trash: 'lists, restores or deletes items of the trash'

@@ -15,7 +15,12 @@ import type { FaultRequest } from '#core/status/machine-faults.ts'
 import type { PingOutcome, PingRoute } from '#core/status/ping.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { ClientSessionRequest, CopyRequest, ProbeWatchRequest } from '#core/base/session.ts'
+import type {
+  ClientSessionRequest,
+  CopyRequest,
+  PauseRequest,
+  ProbeWatchRequest
+} from '#core/base/session.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
 import type { SpecLan } from '#core/spec/spec.ts'
 import type { WireEnd } from '#core/wires/wired-lans.ts'
@@ -250,7 +255,7 @@ export interface SliceMethods {
   thaw: [{ readonly entity: string; readonly freeze: string }, Record<string, never>]
   /** Shuts down all entities, then the slice. */
   stop: [Record<string, never>, Record<string, never>]
-  session: [SliceSessionRequest | CopyRequest, Record<string, never>]
+  session: [SliceSessionRequest | CopyRequest | PauseRequest, Record<string, never>]
 }
 
 export type SliceRequestLine = {

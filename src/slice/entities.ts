@@ -30,7 +30,7 @@ import { findRootKind } from './machines/netns/image-root.ts'
 import { redactOutput } from '#core/base/secrets.ts'
 import { ReachableNames } from '#core/routing/reachable-names.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
-import type { FreezeRequest, SessionRequest } from '#core/base/session.ts'
+import type { FreezeRequest, PauseRequest, SessionRequest } from '#core/base/session.ts'
 import { mirroredFoldersOf } from '#core/files/mirrored-folders.ts'
 import { type DriverName, driverTraits, isMachine, isNamespace } from '#core/spec/drivers.ts'
 import { keptName, type SharedFolder } from '#core/spec/spec.ts'
@@ -58,6 +58,7 @@ import type { Machine, MachineEvents, MachineSetup, StartMachine } from './machi
 import { volumesOf } from '#core/spec/volumes.ts'
 import { findBinds, takeSharedFolder, volumeEntry } from './machines/volumes.ts'
 import { openBindStore } from './machines/binds/store.ts'
+import { pauseSession } from './copies/pause-session.ts'
 
 /** Maximum number of machines that boot at the same time, because booting needs much processor time. */
 const maxBoots = 4
@@ -228,6 +229,11 @@ export class Entities {
     if ('freeze' in request)
       return request.freeze === 'start' ? holdStart(entry) : this.copies.openFreeze(request)
     return sessionOf(entry, this.hold, request)
+  }
+
+  /** Returns the function that serves the session of a pause. */
+  pause({ pauseOf }: PauseRequest): (stream: Duplex) => void {
+    return pauseSession(() => pauseOf.flatMap((name) => this.#entries.get(name) ?? []), this.hold)
   }
 
   /** Handles that the machine of a port connected or disconnected. */

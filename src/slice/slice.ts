@@ -302,6 +302,7 @@ export class Slice {
     if (request.violin !== this.#parts.start.violin)
       throw new ViolinError('unknown-violin', 'the session is for another VIOLIN', 'try again')
     if ('copyOf' in request) return this.#entities.copies.open(request)
+    if ('pauseOf' in request) return this.#entities.pause(request)
     if ('probeMark' in request) return this.#probes.open(request)
     return 'capture' in request ? this.#captures.open(request) : this.#entities.session(request)
   }

@@ -346,26 +346,23 @@ function checkFailover(source: Source, path: Path, entity: FileEntity, settings:
       'omit `on:`, or use `restart: on-failure`'
     )
   const hasVolumes = hasVolumeMap(settings)
-  if (keepOf(settings) !== undefined)
+  if (keepOf(settings) !== undefined && entity.snapshot === undefined)
     throw source.errorAt(
       entity.restart === undefined ? path : [...path, 'restart'],
       `a machine with ${hasVolumes ? 'volumes' : '`keep:`'} cannot fail over, because only its host has its files`,
-      `use \`restart: on-failure\`${hasVolumes ? '' : ', or `keep: false`'}`
+      `give it a \`snapshot:\` of its own, or use \`restart: on-failure\`${hasVolumes ? '' : ' or `keep: false`'}`
     )
 }
 
-/** Returns `snapshot:`; undefined for a machine that stays on its host, to which no default applies. */
+/** Returns `snapshot:`. No default applies to a machine that stays on its host, or whose kept files a failover would set back. */
 function snapshotOf(source: Source, path: Path, { snapshot }: FileEntity, settings: FileSettings): unknown {
-  const keeps = keepOf(settings) !== undefined
-  if (settings.on === undefined && !keeps && (settings.restart ?? 'failover') === 'failover')
-    return settings.snapshot
+  if (settings.on === undefined && (settings.restart ?? 'failover') === 'failover')
+    return keepOf(settings) === undefined ? settings.snapshot : snapshot
   if (snapshot === undefined) return undefined
-  const other = hasVolumeMap(settings) ? 'the volumes' : keeps ? 'set `keep: false`' : '`on:` and `restart:`'
-  const remedy = `omit \`snapshot:\`, or ${other}`
   throw source.errorAt(
     [...path, 'snapshot'],
     'copies are only for machines that fail over to other hosts',
-    remedy
+    'omit `snapshot:`, or `on:` and `restart:`'
   )
 }
 

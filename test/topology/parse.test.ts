@@ -61,9 +61,17 @@ describe('a topology file', () => {
     )
     assert.match(
       refusal(lines(...keeping, '  a: { restart: failover }')),
-      /cannot fail over.*; use `restart: on-failure`/
+      /cannot fail over.*; give it a `snapshot:` of its own, or use `restart: on-failure`/
     )
-    assert.match(refusal(lines(...keeping, '  a: { snapshot: 10m }')), /or set `keep: false`/)
+  })
+
+  it('copies kept files only for a `snapshot:` of the machine itself', () => {
+    const machines = ['  a: { keep: true, snapshot: 10m }', '  b: { volumes: { /data: rows } }']
+    const { entities } = parse(lines(...head, 'defaults: { snapshot: 1h }', 'hosts:', ...machines))
+    assert.deepEqual(
+      entities.map(({ snapshotSeconds }) => snapshotSeconds),
+      [600, undefined]
+    )
   })
 
   it('contains scripts and files itself, if they have a line break', () => {

@@ -90,6 +90,15 @@ export interface CopyRequest {
   readonly hasBindStore?: true
 }
 
+/**
+ * A request of a daemon to pause machines while it copies their kept files. The session prints a line when they are paused,
+ * and the first input resumes them. It succeeds only if they stayed paused until then, for at most {@link freezeLeaseMs}.
+ */
+export interface PauseRequest {
+  readonly violin: string
+  readonly pauseOf: readonly string[]
+}
+
 /** A request of a daemon for the logs that another one stores (daemon/violins/log-stream.ts). */
 export interface LogsRequest {
   readonly violin: string

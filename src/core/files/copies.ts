@@ -13,9 +13,10 @@ export function copiesAheadAgain(roundsMs: readonly number[]): boolean {
   return last > shortRoundMs && last <= before / 2
 }
 
-/** Returns whether hosts keep copies of a machine. `stop` discards them, but a wait because of `after:` does not. */
-export function hasCopies({ snapshotSeconds, stopped, waitsFor }: SpecEntity): boolean {
-  return snapshotSeconds !== undefined && (stopped !== true || waitsFor !== undefined)
+/** Returns whether hosts keep copies of a root in memory. `stop` discards them, but a wait because of `after:` does not. */
+export function hasCopies({ snapshotSeconds, keptSince, stopped, waitsFor }: SpecEntity): boolean {
+  if (snapshotSeconds === undefined || keptSince !== undefined) return false
+  return stopped !== true || waitsFor !== undefined
 }
 
 /**

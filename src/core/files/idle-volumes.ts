@@ -5,7 +5,7 @@
 import type { HostId, ViolinId } from '../base/ids.ts'
 import { announcedOwners } from '../records/format/bodies.ts'
 import type { MeshView } from '../records/view.ts'
-import type { Spec } from '../spec/spec.ts'
+import { type Spec, survivesHost } from '../spec/spec.ts'
 import type { SpecVolume } from '../spec/volumes.ts'
 import type { RunsRecord } from '../records/record.ts'
 import { expectedKeeper, keptOf, startedOn } from './kept-files.ts'
@@ -18,6 +18,8 @@ export type VolumeFiles = NonNullable<SpecVolume['from']>
 export interface VolumePlace {
   /** One of these has it; none: its owner has deleted it. */
   readonly hosts: readonly HostId[]
+  /** The host that has run its machines last, if these can fail over. Other hosts may have it as it was before a failover. */
+  readonly keeper?: HostId
   /** The files that it may be, the latest first. A host that was off has not renamed them. */
   readonly files: readonly VolumeFiles[]
 }
@@ -75,7 +77,10 @@ export function placesOf(
       ...(hasStarted ? [] : (formerPlaceOf(name)?.hosts ?? []))
     ])
     const former = replaces === undefined ? from : { violin, since: replaces }
-    places.set(name, { hosts: [...hosts], files: [{ violin, since }, ...(former ? [former] : [])] })
+    const files = [{ violin, since }, ...(former ? [former] : [])]
+    const [keeper] = machines.filter(survivesHost).flatMap((machine) => startedOn(machine, runs) ?? [])
+    const lastKeeper = keeper ?? (hasStarted ? undefined : formerPlaceOf(name)?.keeper)
+    places.set(name, { hosts: [...hosts], files, ...(lastKeeper && { keeper: lastKeeper }) })
   }
   return places
 }
@@ -86,10 +91,11 @@ export function isInherited({ from, replaces }: SpecVolume): boolean {
 }
 
 /** Chooses among the idle volumes of one name. Others than those of its place are outdated. */
-export function chooseVolume<T extends VolumeFiles>(
+export function chooseVolume<T extends VolumeFiles & { readonly host: HostId }>(
   found: readonly T[],
   place: VolumePlace | undefined
 ): T | undefined {
   if (place === undefined) return found[0]
-  return place.files.flatMap((files) => found.filter((one) => isSameFiles(one, files)))[0]
+  const candidates = place.files.flatMap((files) => found.filter((one) => isSameFiles(one, files)))
+  return candidates.find(({ host }) => host === place.keeper) ?? candidates[0]
 }

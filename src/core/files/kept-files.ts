@@ -1,6 +1,6 @@
 /**
  * Decides where a volume, or the root of a machine with `keep:`, is. Its files are on exactly one host, which hands them over
- * to the next. So a machine never starts from an outdated copy, and waits while that host does not answer.
+ * to the next. So a machine waits while that host does not answer, unless `snapshot:` permits a copy (kept-copies.ts).
  */
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
@@ -44,6 +44,11 @@ export function findKept(spec: Spec | null | undefined, key: string): Kept[] {
   return users.flatMap(keptOf).filter((kept) => kept.key === key)
 }
 
+/** Returns the machine whose runs decide which set of a volume counts, if two hosts have one. All hosts choose the same. */
+export function decidingUser(uses: readonly Kept[]): SpecEntity | undefined {
+  return (uses.find(({ machine }) => machine.stopped !== true) ?? uses[0])?.machine
+}
+
 /** What one host has of such files. */
 export type KeptState =
   | { readonly kind: 'none' }
@@ -55,7 +60,8 @@ export type KeptState =
 
 export type KeptPlace =
   | { readonly kind: 'fetch'; readonly from: HostId; readonly bytes: number }
-  | { readonly kind: 'wait'; readonly host: HostId }
+  /** `hosts`: those that may have the files and have not decided, the likeliest first. */
+  | { readonly kind: 'wait'; readonly hosts: readonly [HostId, ...HostId[]] }
   /** `lostOn`: the host that had files; null: the machine never had any. */
   | { readonly kind: 'create'; readonly lostOn: HostId | null }
 
@@ -78,8 +84,9 @@ export function locateKeptFiles(
     const state = states.get(host) ?? null
     return state === null ? !hasLeft(host) : state.kind === 'received'
   }
-  const host = [...suspects, ...states.keys()].find(isUndecided)
-  return host === undefined ? { kind: 'create', lostOn: suspects[0] ?? null } : { kind: 'wait', host }
+  const [host, ...others] = new Set([...suspects, ...states.keys()].filter(isUndecided))
+  if (host === undefined) return { kind: 'create', lostOn: suspects[0] ?? null }
+  return { kind: 'wait', hosts: [host, ...others] }
 }
 
 /** States that an entity reaches only on the host that has its files. */

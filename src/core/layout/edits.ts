@@ -14,7 +14,7 @@ import { lansOf } from '../spec/lan-index.ts'
 import { hasUsualCandidates, usualCandidates } from './editable-topology.ts'
 import { findByName } from '../base/find-by-name.ts'
 import { type SpecVolume, volumesOf } from '../spec/volumes.ts'
-import { volumeGroups } from './volumes.ts'
+import { volumeGroups } from '../spec/volumes.ts'
 import {
   hostsPerEntity,
   nextVersion,

@@ -25,6 +25,7 @@ import {
   type Spec,
   type SpecEntity,
   type SpecLan,
+  survivesHost,
   type Topology,
   type TopologyEntity,
   type TopologyLan
@@ -38,6 +39,7 @@ import {
   entityWords,
   type LanWords,
   lanWords,
+  type RestartPolicy,
   type ViolinWords,
   violinWords
 } from '../spec/words.ts'
@@ -100,7 +102,7 @@ export function resolveTopology(
         hasArchives: undefined,
         hosts: portalsOf(entity, previous) ?? place?.hosts ?? [],
         pinned: place?.pinned ?? false,
-        restart: entity.restart ?? defaultRestart(place?.pinned === true, entity.keep !== undefined),
+        restart: restartOf(entity, place?.pinned === true),
         ...keptFilesOf(entity, topology, previous),
         volumes: volumes.get(entity.name),
         binds: bindsOf(entity),
@@ -136,6 +138,12 @@ export function resolveTopology(
     },
     { ...pickWords(violinWords, topology), ...(rendezvous === undefined ? {} : { rendezvous }) }
   )
+}
+
+/** A failure would only repeat on another host with the same kept files, so such a machine moves only if its host is lost. */
+function restartOf(entity: TopologyEntity, isPinned: boolean): RestartPolicy {
+  if (survivesHost(entity)) return 'on-failure'
+  return entity.restart ?? defaultRestart(isPinned, entity.keep !== undefined)
 }
 
 /** Returns the portals of a device, which no topology contains; undefined: the entity is none. */
@@ -179,11 +187,15 @@ function keptFilesOf(
 ): { readonly [Field in 'keptSince' | 'keptOn' | 'keptAs' | 'keptUntilChange']: SpecEntity[Field] } {
   const none = { keptSince: undefined, keptOn: undefined, keptAs: undefined, keptUntilChange: undefined }
   if (keep === undefined && volumes === undefined) return none
-  if (keep === undefined || !isMachine({ driver }) || restart === 'failover' || snapshotSeconds !== undefined)
+  if (
+    keep === undefined ||
+    !isMachine({ driver }) ||
+    (restart === 'failover' && snapshotSeconds === undefined)
+  )
     throw new ViolinError(
       'topology-invalid',
       `${name} cannot keep its files`,
-      'use `keep:` and volumes only for machines that do not fail over'
+      'use `keep:` and volumes only for machines that have `snapshot:` or do not fail over'
     )
   const former =
     findByName(previous?.entities ?? [], name) ?? findByName(previous?.entities ?? [], formerName)

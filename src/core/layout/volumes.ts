@@ -6,9 +6,16 @@ import type { HostId } from '../base/ids.ts'
 import { listFirst } from '../base/list-first.ts'
 import { sharedIdentity } from '../spec/shared-identity.ts'
 import { isNamespace } from '../spec/drivers.ts'
-import { nextVersion, type Spec, type SpecEntity, type Topology, type TopologyEntity } from '../spec/spec.ts'
+import {
+  nextVersion,
+  type Spec,
+  type SpecEntity,
+  survivesHost,
+  type Topology,
+  type TopologyEntity
+} from '../spec/spec.ts'
 import { parseTmpfs } from '../spec/tmpfs.ts'
-import { type SpecVolume, type VolumeFormat, type VolumeMount } from '../spec/volumes.ts'
+import { type SpecVolume, type VolumeFormat, volumeGroups, type VolumeMount } from '../spec/volumes.ts'
 import { isMountPoint, maxVolumes } from '../spec/words.ts'
 
 type Volume = Omit<SpecVolume, 'path'>
@@ -61,6 +68,7 @@ export function resolveVolumes(
   previous: Spec | null,
   idle: IdleVolumes
 ): Map<string, SpecVolume[]> {
+  assertGroupsAgree(topology.entities)
   const formerOf = ({ name, formerName = name }: TopologyEntity): SpecEntity | undefined =>
     findByName(previous?.entities ?? [], name) ?? findByName(previous?.entities ?? [], formerName)
   const uses = topology.entities.flatMap((machine) =>
@@ -139,23 +147,18 @@ function fittingFormat({ name, scope, format }: Volume, group: readonly Use[], v
   )
 }
 
-interface Mounter {
-  readonly name: string
-  readonly volumes?: readonly VolumeMount[]
-}
-
-/** Returns the machines that must run on one host with each machine, because volumes connect them. They include it. */
-export function volumeGroups<T extends Mounter>(entities: readonly T[]): Map<string, readonly T[]> {
-  const groups = new Map<string, readonly T[]>()
-  const lastUsers = new Map<string, T>()
-  for (const entity of entities)
-    for (const { name } of entity.volumes ?? []) {
-      const other = name === undefined ? entity : (lastUsers.get(name) ?? entity)
-      if (name !== undefined) lastUsers.set(name, entity)
-      const group = [...new Set([other, entity].flatMap((one) => groups.get(one.name) ?? one))]
-      for (const member of group) groups.set(member.name, group)
-    }
-  return groups
+/** Throws ViolinError `topology-invalid` if a machine would have to fail over without a `snapshot:` of its own. */
+function assertGroupsAgree(entities: readonly TopologyEntity[]): void {
+  for (const group of new Set(volumeGroups(entities).values())) {
+    const copied = group.find(survivesHost)
+    const other = group.find((machine) => !survivesHost(machine))
+    if (copied !== undefined && other !== undefined)
+      throw new ViolinError(
+        'topology-invalid',
+        `volumes connect ${copied.name} and ${other.name}, so they fail over together, but only ${copied.name} has \`snapshot:\``,
+        'write `snapshot:` for both, or for neither'
+      )
+  }
 }
 
 /** Returns the host that has a named volume of each machine, as far as it is known. */

@@ -132,7 +132,8 @@ function withChangedFiles(
 ): Change {
   if (change.kind !== 'restart' || !isMachine(before) || before.stopped === true) return change
   const adding = (text: string): Change => ({ ...change, why: `${change.why}; ${text}` })
-  if (after.snapshotSeconds === undefined || copyKeyOf(before) !== copyKeyOf(after)) return adding(lossNotice)
+  const usesCopy = after.snapshotSeconds !== undefined && after.keptSince === undefined
+  if (!usesCopy || copyKeyOf(before) !== copyKeyOf(after)) return adding(lossNotice)
   const loss = lossAtRefusal(before)
   // A host ends a machine at once if it is no longer listed, or refuses the machine.
   if (host.isDropped) return adding(loss)

@@ -13,7 +13,7 @@ import {
 } from './claims.ts'
 import type { HostId } from '../base/ids.ts'
 import type { RunsRecord } from '../records/record.ts'
-import type { SpecEntity } from '../spec/spec.ts'
+import { type SpecEntity, survivesHost } from '../spec/spec.ts'
 
 /** An entity that this host claims, refused or failed to start. */
 export interface LocalEntity extends LocalClaim {
@@ -73,7 +73,8 @@ export function buildClaimInputs(
   contact: PeerContact
 ): ClaimInput[] {
   const isCaughtUp = hasCaughtUp(holders, view, contact)
-  return listed.map(({ name, hosts, generation, restart }) => {
+  return listed.map((entity) => {
+    const { name, hosts, generation, restart } = entity
     const localEntity = local.get(name) ?? null
     const isOutdated =
       localEntity !== null && !shouldRun(localEntity) && generationOf(localEntity.claim) < generation
@@ -83,6 +84,7 @@ export function buildClaimInputs(
       hosts,
       generation,
       restart,
+      ...(survivesHost(entity) && { survivesHost: true }),
       claims: claims.get(name) ?? new Map<HostId, PeerClaim>(),
       local: isOutdated ? null : localEntity,
       isCaughtUp,

@@ -49,6 +49,8 @@ export interface ClaimInput {
   /** Time since this host learned of the generation; absent: it is the first one. */
   readonly movedForMs?: number
   readonly restart: RestartPolicy
+  /** Although it stays on its host after a failure, it fails over with a copy of its kept files if that host is lost. */
+  readonly survivesHost?: true
   /** Published claims, those of this host included. */
   readonly claims: ReadonlyMap<HostId, PeerClaim>
   /** Null: this host has no claim. */
@@ -112,7 +114,8 @@ export function decideAll(inputs: readonly ClaimInput[], view: HostView): Decisi
     // A machine that runs already continues under its new claim without a boot.
     const boots = input.local === null || !isActive(input.local.state)
     if (decision.kind === 'stand-down' || !decision.isNew || !boots) return decision
-    if (!isTakeover(decision.claim, view.self, input.hosts)) return decision
+    // The machines of a volume must be claimed together.
+    if (!isTakeover(decision.claim, view.self, input.hosts) || input.survivesHost) return decision
     if (begun >= (claimHolder(input, view) === null ? freeRestarts : freeMoves))
       return standDown('waiting for other takeovers to boot', retryInMs)
     begun++
@@ -380,11 +383,15 @@ function decideStart(input: ClaimInput, view: HostView, rival: EntityClaim | nul
   const last = restart === 'failover' ? null : lastClaimHolder(input, self)
   const stays =
     last !== null && (last.state === 'failed' || !(view.hasLeft(last.host) || view.isDraining(last.host)))
-  if (stays && last.host !== self) return standDown(`it ran on ${last.host} last and does not fail over`)
+  if (stays && last.host !== self) {
+    if (!input.survivesHost) return standDown(`it ran on ${last.host} last and does not fail over`)
+    const retryInMs = msUntilLost(last.host, view)
+    if (retryInMs > 0) return standDown(`${last.host} has its files`, retryInMs)
+  }
   // After a restore from backup, this host's published record is the only trace of the earlier run.
   if (restart === 'never' && last?.host === self && isActive(last.state))
     return standDown('it already ran here and has `restart: never`')
-  const isTakenOver = restart === 'failover' || last !== null
+  const isTakenOver = restart === 'failover' || input.survivesHost === true || last !== null
   // The host that ran the entity last may restart it, whatever that host's place in the list.
   const predecessors = last?.host === self ? [] : hosts.slice(0, hosts.indexOf(self))
   // An entity that moves keeps running on its old host until the first host of its new list claims it.

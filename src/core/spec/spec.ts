@@ -27,6 +27,18 @@ export function defaultRestart(isPinned: boolean, keepsFiles: boolean): RestartP
   return isPinned || keepsFiles ? 'on-failure' : 'failover'
 }
 
+/** Returns whether a machine with kept files fails over with a copy of them (files/kept-copies.ts). */
+export function survivesHost({
+  keep,
+  keptSince,
+  snapshotSeconds
+}: Pick<TopologyEntity, 'keep' | 'snapshotSeconds'> & Pick<SpecEntity, 'keptSince'>): boolean {
+  return (keep ?? keptSince) !== undefined && snapshotSeconds !== undefined
+}
+
+/** Completes a sentence about the previous release (releases.ts). */
+export const lacksKeptCopies = 'cannot copy kept files for `snapshot:`'
+
 /** Services that one entity of a vLAN provides to the others: addresses, names, router advertisements. */
 export const lanServices = ['dhcp', 'dns', 'ra'] as const
 export type LanService = (typeof lanServices)[number]

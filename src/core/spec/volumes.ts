@@ -65,6 +65,25 @@ export function mountOf({ path, name, scope }: SpecVolume): VolumeMount {
   return scope === 'machine' ? { path } : { path, name }
 }
 
+interface Mounter {
+  readonly name: string
+  readonly volumes?: readonly VolumeMount[]
+}
+
+/** Returns the machines that must run on one host with each machine, because volumes connect them. They include it. */
+export function volumeGroups<T extends Mounter>(entities: readonly T[]): Map<string, readonly T[]> {
+  const groups = new Map<string, readonly T[]>()
+  const lastUsers = new Map<string, T>()
+  for (const entity of entities)
+    for (const { name } of entity.volumes ?? []) {
+      const other = name === undefined ? entity : (lastUsers.get(name) ?? entity)
+      if (name !== undefined) lastUsers.set(name, entity)
+      const group = [...new Set([other, entity].flatMap((one) => groups.get(one.name) ?? one))]
+      for (const member of group) groups.set(member.name, group)
+    }
+  return groups
+}
+
 export interface Mounting extends Binding {
   readonly volumes?: readonly VolumeMount[]
 }

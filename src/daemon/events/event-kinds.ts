@@ -22,6 +22,8 @@ export const eventKinds = {
   'fault-ended': 'A fault of `violin fault` ended, on request or because its machine stopped.',
   'files-lost':
     'A machine started here without files that it had, as after a crash or during a move; the text says which.',
+  'files-displaced':
+    'A machine has run on another host, so its volumes or kept files on this host went to the trash.',
   'snapshot-used': 'A machine started here with the newest copy of its files; later changes are lost.',
   'snapshot-set-aside':
     'A machine did not start from the copy of its files on this host; the text has the path of that copy.',
@@ -131,6 +133,7 @@ export const faultKinds: ReadonlySet<EventKind> = new Set<EventKind>([
   'entity-failed',
   'entity-warning',
   'program-looping',
+  'files-displaced',
   'snapshot-failed',
   'snapshot-set-aside',
   'files-lost',

@@ -1,6 +1,6 @@
 /** Creates the parts that keep, copy and move the files of machines. */
 import { join } from 'node:path'
-import type { HostId } from '#core/base/ids.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { imageFolder } from '../local/build.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { CheckpointSteps } from './checkpoints/steps.ts'
@@ -9,6 +9,9 @@ import { DiskRules } from './disk-rules.ts'
 import { OwnerUsage } from './owner-usage.ts'
 import { FileLosses } from './file-losses.ts'
 import { FrozenMachines, type FrozenMachinesParts } from './frozen-machines.ts'
+import { KeptCopies } from './kept-copies.ts'
+import { KeptCopyStore } from './kept-copy-store.ts'
+import { KeptFailover } from './kept-failover.ts'
 import { KeptFiles } from './kept-files.ts'
 import { KeptHandover, type KeptHandoverParts } from './kept-handover.ts'
 import { type KeptId, KeptStore } from './kept-store.ts'
@@ -74,8 +77,8 @@ export interface Files {
 
 /** Creates the parts; `cleanup` closes them. */
 export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
-  const { dir, host, mesh, peers, slices, settings, log, runtime } = needs
-  const { claimOf, configuredIn, isAlive, configured, runsHere, isUnused, freezeOf, hasStarted } = runtime
+  const { dir, host, slices, settings, log, runtime } = needs
+  const { claimOf, configuredIn, isAlive, configured, runsHere, freezeOf, hasStarted } = runtime
   const sentFiles = new SentFiles()
   const keptFolder = join(dir, 'kept')
   const store = new KeptStore(keptFolder, slices)
@@ -105,38 +108,62 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const folders = new MovedFolders({ ...common, files, sharedFiles, keptFolder })
   const seeds = new Seeds({ ...common, files, snapshots, folder: join(dir, 'seeds') })
   const restarts = new PlannedRestarts({ ...common, snapshots, seeds, losses, configured, hasStarted })
-  const sources = { files, folders, sharedFiles, memory, snapshots, seeds, restarts, renewals }
+  const { keptCopies, ...kept } = createKeptParts(needs, { ...common, store, losses }, cleanup)
+  const sources = { keptCopies, files, folders, sharedFiles, memory, snapshots, seeds, restarts, renewals }
   const movedFiles: MovedFiles = new MovedFiles({ ...common, ...sources, losses, folder })
   const mayRun: FrozenMachinesParts['mayRun'] = (...machine) =>
     !hasStarted() || (claimOf(...machine) > 0 && !movedFiles.hasFailed(...machine))
   const frozenMachines = new FrozenMachines({ ...common, freezeOf, mayRun, restarts, renewals })
-  const keeping = {
+  const stores = { ...kept, sharedFiles, replacedEdits: new ReplacedEdits(common) }
+  const trashForecast = new TrashForecast({
     ...common,
-    isUnused,
-    store,
-    hasLeft: (one: HostId): boolean => peers.isFormerMember(one) && !mesh.isMember(one)
-  }
-  const images = imageFolder(dir)
-  const checkpointsFolder = join(dir, 'checkpoints')
-  const checkpoints = new CheckpointStore({ ...keeping, keptFolder, images, folder: checkpointsFolder })
-  const restore = (id: KeptId): Promise<void> =>
-    keptFiles.finishRename(id).then(() => checkpoints.restore(id))
-  const handover = new KeptHandover({ ...keeping, claimOf, restore })
-  const keptFiles: KeptFiles = new KeptFiles({
-    ...keeping,
-    handover,
-    losses,
-    connect: (one) => peers.connect(one)
+    keptFolder,
+    checkpointsFolder: join(dir, 'checkpoints')
   })
-  const storedVolumes = new StoredVolumes({ ...keeping, handover, keptFiles })
-  const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
-  const stores = { keptFiles, sharedFiles, checkpoints, replacedEdits: new ReplacedEdits(common) }
-  const trashForecast = new TrashForecast({ ...common, keptFolder, checkpointsFolder })
   const trashRequests = new TrashRequests({ ...common, ...stores })
   const diskParts = { trash: common.trash, diskRules: new DiskRules(common), trashForecast, trashRequests }
   const logs = new StoredLogs({ ...common, folder: join(dir, 'logs') })
   const moving = { movedFiles, restarts, renewals, frozenMachines, sentFiles }
-  return { ...stores, ...diskParts, ...moving, logs, checkpointSteps, storedVolumes }
+  return { ...stores, ...diskParts, ...moving, logs }
+}
+
+type KeptParts = Pick<Files, 'keptFiles' | 'storedVolumes' | 'checkpoints' | 'checkpointSteps'>
+
+/** Creates the parts that work on volumes and kept roots. */
+function createKeptParts(
+  { dir, host, mesh, peers, runtime }: Needs,
+  given: CommonParts & { trash: Trash; sentFiles: SentFiles; store: KeptStore; losses: FileLosses },
+  cleanup: AsyncDisposableStack
+): KeptParts & { keptCopies: KeptCopies } {
+  const { claimOf, isAlive, isUnused, refusesMachinesOf } = runtime
+  const hasLeft = (one: HostId): boolean => peers.isFormerMember(one) && !mesh.isMember(one)
+  const common = { ...given, claimOf, isUnused, hasLeft }
+  const checkpoints = new CheckpointStore({
+    ...common,
+    keptFolder: join(dir, 'kept'),
+    images: imageFolder(dir),
+    folder: join(dir, 'checkpoints')
+  })
+  const copying = {
+    ...common,
+    copies: new KeptCopyStore(join(dir, 'kept-copies')),
+    assertSpace: (violin: ViolinId, bytes: number) => checkpoints.assertSpace(violin, dir, bytes)
+  }
+  const keptCopies = new KeptCopies({ ...copying, isAlive, refusesMachinesOf })
+  cleanup.defer(() => keptCopies.close())
+  const restore = (id: KeptId): Promise<void> =>
+    keptFiles.finishRename(id).then(() => checkpoints.restore(id))
+  const handover = new KeptHandover({ ...common, restore })
+  const keptFiles: KeptFiles = new KeptFiles({
+    ...common,
+    handover,
+    keptCopies,
+    failover: new KeptFailover({ ...copying, keptCopies }),
+    connect: (one) => peers.connect(one)
+  })
+  const storedVolumes = new StoredVolumes({ ...common, handover, keptFiles })
+  const checkpointSteps = new CheckpointSteps({ ...common, dir, host, checkpoints })
+  return { keptFiles, keptCopies, storedVolumes, checkpoints, checkpointSteps }
 }
 
 type CommonParts = HostParts<'records' | 'slices' | 'mesh' | 'eventLog' | 'log'> &

@@ -4,10 +4,12 @@
  */
 import * as z from 'zod'
 import { hex } from '#core/base/derive.ts'
+import { formatAgo } from '#core/base/duration.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { copyKeyOf } from '#core/files/copies.ts'
+import type { KeptCopy } from '#core/files/kept-copies.ts'
 import { generationOf } from '#core/run/claims.ts'
 import {
   type MachineSpec,
@@ -93,6 +95,8 @@ export class FileLosses {
   readonly #runs: LastRuns<RunNote>
   /** Where the files were that machines will start without, by VIOLIN and entity. */
   readonly #expected = new Map<string, string>()
+  /** The copies from which the kept files of machines were restored for their next start, as the end of "it started". */
+  readonly #restored = new Map<string, string>()
 
   constructor(parts: FileLossesParts) {
     this.#parts = parts
@@ -164,6 +168,16 @@ export class FileLosses {
     this.#expected.set(`${violin} ${entity}`, where)
   }
 
+  /** Reports that the kept files of a machine were restored from a copy. */
+  usesCopy(violin: ViolinView, entity: string, { at, host }: KeptCopy): void {
+    const { eventLog, nameOf } = this.#parts
+    const ageMs = Math.max(0, Date.now() - at)
+    const age = ageMs < 120_000 ? `${Math.round(ageMs / 1_000)} s ago` : formatAgo(ageMs)
+    const text = `with the files that it had on ${nameOf(host)} at ${new Date(at).toISOString()}`
+    this.#restored.set(`${violin.id} ${entity}`, text)
+    eventLog.add('snapshot-used', violin, `${entity} starts ${text} (${age})`)
+  }
+
   /** Withdraws {@link expect}, because a later attempt has got the files. */
   expectNone(violin: ViolinId, entity: string): void {
     this.#expected.delete(`${violin} ${entity}`)
@@ -196,7 +210,9 @@ export class FileLosses {
     const text = hasCopy ? `with the files that it had ${copy}` : loss
     if (text !== '')
       this.#parts.eventLog.add(hasCopy ? 'snapshot-used' : 'files-lost', violin, `${name} starts ${text}`)
-    const all = [text, this.#reportSharedLoss(violin, machine, claim, hasFolders)]
+    const restored = this.#restored.get(`${violin.id} ${name}`) ?? ''
+    this.#restored.delete(`${violin.id} ${name}`)
+    const all = [text, restored, this.#reportSharedLoss(violin, machine, claim, hasFolders)]
       .filter((one) => one !== '')
       .join(', and ')
     const own = {
@@ -261,8 +277,9 @@ export class FileLosses {
       records.view.violins.has(violin)
         ? this.mayStartHere(violin, name)
         : records.missingRecordGraceMs(violin) > 0
-    for (const key of this.#expected.keys())
-      if (!isWanted(...(key.split(' ') as [ViolinId, string]))) this.#expected.delete(key)
+    for (const notes of [this.#expected, this.#restored])
+      for (const key of notes.keys())
+        if (!isWanted(...(key.split(' ') as [ViolinId, string]))) notes.delete(key)
     this.#runs.prune(isWanted)
     return this.#runs.saved()
   }

@@ -10,15 +10,17 @@ import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
 import { heirOf, isInherited } from '#core/files/idle-volumes.ts'
 import {
+  decidingUser,
   expectedKeeper,
   findKept,
   type Kept,
   keptOf,
   type KeptState,
+  type KeptPlace,
   locateKeptFiles
 } from '#core/files/kept-files.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
-import { inherits, type SpecEntity } from '#core/spec/spec.ts'
+import { inherits, type SpecEntity, survivesHost } from '#core/spec/spec.ts'
 import { volumeKey, volumeNameOf } from '#core/spec/volumes.ts'
 import { type FilesFormat, filesToReclaim, type TrashContent, type TrashItem } from '#core/files/trash.ts'
 import { freeBytes } from '#process/folder-jail.ts'
@@ -27,6 +29,8 @@ import type { HostParts } from '../peers/host-parts.ts'
 import type { FileLosses } from './file-losses.ts'
 import { HeldRecords } from './held-records.ts'
 import { KeptDuplicates } from './kept-duplicates.ts'
+import type { KeptCopies } from './kept-copies.ts'
+import type { KeptFailover } from './kept-failover.ts'
 import { createEntry, keptKindOf } from './kept-formats.ts'
 import type { KeptHandover } from './kept-handover.ts'
 import { idOf, type KeptId, type KeptStore, keyOf, type VolumeLabel } from './kept-store.ts'
@@ -45,10 +49,12 @@ const reclaimProtocol = jsonProtocol(
   z.boolean()
 )
 
-export interface KeptFilesParts extends HostParts<'records' | 'slices' | 'mesh' | 'log'> {
+export interface KeptFilesParts extends HostParts<'records' | 'slices' | 'mesh' | 'eventLog' | 'log'> {
   readonly self: HostId
   readonly store: KeptStore
   readonly handover: KeptHandover
+  readonly keptCopies: KeptCopies
+  readonly failover: KeptFailover
   readonly losses: FileLosses
   readonly trash: Trash
   readonly hasDiskImage: (entity: SpecEntity) => Promise<boolean>
@@ -56,6 +62,9 @@ export interface KeptFilesParts extends HostParts<'records' | 'slices' | 'mesh' 
   readonly limitMiB: () => number
   readonly nameOf: (host: HostId) => string
   readonly hasLeft: (host: HostId) => boolean
+  readonly isLost: (host: HostId) => boolean
+  /** Returns the claim under which this host runs an entity or will start it; 0: none. */
+  readonly claimOf: (violin: ViolinId, entity: string) => number
   readonly isConnected: (host: HostId) => boolean
   /** Connects to a member. Throws ViolinError. */
   readonly connect: (host: HostId) => Promise<unknown>
@@ -89,7 +98,7 @@ export class KeptFiles {
     this.#heldRecords = new HeldRecords(parts.self, parts.records)
     this.#duplicates = new KeptDuplicates({
       ...parts,
-      machineOf: (id) => this.#keptOf(id)?.machine,
+      machineOf: (id) => decidingUser(this.#usesOf(id)),
       // No record names version 0, so no merge reclaims these files.
       discard: (id) => this.#discard(id, parts.records.view.violins.get(id.violin), 0)
     })
@@ -271,10 +280,13 @@ export class KeptFiles {
   }
 
   /** Returns these files as the record names them, for their first machine. */
-  #keptOf({ violin, entity, since }: KeptId): Kept | undefined {
-    return findKept(this.#parts.records.view.violins.get(violin)?.spec, entity).find(
-      (one) => one.since === since
-    )
+  #keptOf(id: KeptId): Kept | undefined {
+    return this.#usesOf(id)[0]
+  }
+
+  #usesOf({ violin, entity, since }: KeptId): Kept[] {
+    const { spec } = this.#parts.records.view.violins.get(violin) ?? {}
+    return findKept(spec, entity).filter((one) => one.since === since)
   }
 
   /** Returns the id of these files under the new name of their machine, or in the next VIOLIN of their volume. */
@@ -425,7 +437,7 @@ export class KeptFiles {
     const { self, store, handover, losses, nameOf, hasLeft, onChange } = this.#parts
     const expected = store.noteOf(id).kind === 'here' ? self : expectedKeeper(entity, violin.runs)
     const place = locateKeptFiles(await this.#askHosts(id, kept, expected), expected, hasLeft)
-    if (store.has(id)) return
+    if (store.has(id) || (await this.#restoresCopy(violin, kept, place))) return
     const reset =
       volume === undefined || volume.scope === 'machine'
         ? `reset ${violin.name}/${entity.name}`
@@ -433,7 +445,7 @@ export class KeptFiles {
     if (place.kind === 'wait')
       throw new ViolinError(
         'timeout',
-        `its files are on ${nameOf(place.host)}, which does not answer`,
+        `its files are on ${nameOf(place.hosts[0])}, which does not answer`,
         `start that host, or give the files up: violin ${reset}`
       )
     const isGone = place.kind === 'create' && place.lostOn !== null && hasLeft(place.lostOn)
@@ -455,7 +467,7 @@ export class KeptFiles {
       const last = losses.abandonedBy(violin.id, entity)
       const lostOn = place.lostOn ?? (last !== null && hasLeft(last) ? last : null)
       if (lostOn !== null) losses.expect(violin.id, entity.name, `on ${nameOf(lostOn)}`)
-      const note = { kind: 'here', claim: attempts.claim } as const
+      const note = { kind: 'here', claim: attempts.claim, machine: attempts.machine } as const
       return store.inTurn(id, () =>
         store.add(id, (entry) => createEntry(entry, keptKindOf(kept), limitMiB), note)
       )
@@ -470,6 +482,15 @@ export class KeptFiles {
     })
   }
 
+  /** Returns whether a machine with `snapshot:` has got a copy, because no living host has its files. */
+  async #restoresCopy(violin: ViolinView, kept: Kept, place: KeptPlace): Promise<boolean> {
+    const { failover, isLost } = this.#parts
+    const isStillNeeded = (): boolean => place.kind !== 'wait' || place.hosts.every(isLost)
+    if (!survivesHost(kept.machine) || place.kind === 'fetch' || !isStillNeeded()) return false
+    const from = place.kind === 'wait' ? place.hosts[0] : place.lostOn
+    return failover.restore({ violin, kept, from, isStillNeeded, labelOf: (id) => this.#labelOf(id) })
+  }
+
   /**
    * Asks the hosts that may have the files, and those to which they refer. Only hosts with a hint are dialled, so that a
    * new machine does not wait for hosts that are off.
@@ -481,12 +502,17 @@ export class KeptFiles {
   ): Promise<Map<HostId, KeptState | null>> {
     const { self, records, handover, connect, isConnected } = this.#parts
     const states = new Map<HostId, KeptState | null>()
+    // The claims of a host expire when it is off for a day.
+    const mayHaveRun = (host: HostId): boolean =>
+      survivesHost(kept.machine) &&
+      expected === undefined &&
+      records.view.runs.get(id.violin)?.has(host) !== true
     const hosts = new Set([
       self,
       ...(expected === undefined ? [] : [expected]),
       // Another machine can have taken a volume from the expected host.
       ...(kept.volume?.keptOn === undefined ? [] : [kept.volume.keptOn]),
-      ...kept.machine.hosts.filter(isConnected)
+      ...kept.machine.hosts.filter((host, index) => isConnected(host) || (index === 0 && mayHaveRun(host)))
     ])
     for (const host of hosts) {
       const ask = async (): Promise<KeptState> => {

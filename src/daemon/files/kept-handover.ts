@@ -14,8 +14,9 @@ import * as z from 'zod'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { findKept, holdTimeoutMs, type Kept, type KeptState } from '#core/files/kept-files.ts'
-import { generationOf } from '#core/run/claims.ts'
+import { generationOf, publishedClaimHolder } from '#core/run/claims.ts'
 import { runsOlderRelease } from '#core/spec/releases.ts'
+import { survivesHost } from '#core/spec/spec.ts'
 import { volumeNameOf } from '#core/spec/volumes.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
@@ -71,6 +72,7 @@ export interface KeptHandoverParts extends HostParts<'mesh' | 'log'>, OverlayGat
   readonly isUnused: (id: KeptId) => Promise<boolean>
   /** Returns whether a host has left the mesh or was revoked, and is gone. */
   readonly hasLeft: (host: HostId) => boolean
+  readonly isLost: (host: HostId) => boolean
   /** Called when a machine must stop, or can start again. */
   readonly onChange: () => void
 }
@@ -154,12 +156,15 @@ export class KeptHandover {
 
   /** Asks for the release of received files, and keeps or deletes them. Throws ViolinError if no answer arrives. */
   async #complete(id: KeptId): Promise<void> {
-    const { mesh, store, hasLeft } = this.#parts
+    const { mesh, store, hasLeft, isLost } = this.#parts
     const note = store.noteOf(id)
     if (note.kind !== 'received') return
     const question = { ...id, transfer: note.transfer }
+    // For a failover, these files are better than any copy.
+    const failsOver = isLost(note.from) && this.#usesOf(id).some(({ machine }) => survivesHost(machine))
     const isReleased =
       hasLeft(note.from) ||
+      failsOver ||
       (await keptReleaseProtocol.ask(mesh, note.from, question, AbortSignal.timeout(answerTimeoutMs)))
     await store.inTurn(id, async () => {
       if (store.noteOf(id) !== note) return
@@ -243,9 +248,12 @@ export class KeptHandover {
     const { self, records, claimOf } = this.#parts
     if (records.view.members.get(self)?.body.draining === true) return undefined
     const users = this.#usesOf(id).map(({ machine }) => machine)
-    return users.find(({ name, generation }) => {
-      const claim = claimOf(id.violin, name)
-      return name !== except && claim > 0 && generationOf(claim) === generation
+    const runs = records.view.runs.get(id.violin) ?? new Map()
+    return users.find((user) => {
+      const claim = claimOf(id.violin, user.name)
+      // Another host has claimed it while this one seemed lost.
+      const isTakenOver = survivesHost(user) && (publishedClaimHolder(runs, user) ?? self) !== self
+      return user.name !== except && claim > 0 && generationOf(claim) === user.generation && !isTakenOver
     })?.name
   }
 

@@ -27,9 +27,17 @@ export interface KeptId {
   readonly since: number
 }
 
-/** `transfer` is the random id of the hand-over. `claim`: the claim under which this host has created the files. */
+/** `transfer` is the random id of the hand-over. */
 export type KeptNote =
-  | { readonly kind: 'none' | 'here'; readonly claim?: number }
+  | {
+      readonly kind: 'none' | 'here'
+      /** The claim under which this host has created or restored the files. With `snapshot:`, that of their last run here. */
+      readonly claim?: number
+      /** The machine with that claim. */
+      readonly machine?: string
+      /** The host that had the files before a failover. */
+      readonly replaces?: HostId
+    }
   | { readonly kind: 'received'; readonly from: HostId; readonly transfer: string }
   | { readonly kind: 'moved'; readonly to: HostId; readonly transfer: string }
 
@@ -52,7 +60,12 @@ export const volumeLabel: z.ZodType<VolumeLabel> = z.object({
 
 export const hostIdText: z.ZodType<HostId> = z.string().max(128) as unknown as z.ZodType<HostId>
 const keptNote: z.ZodType<KeptNote> = z.union([
-  z.object({ kind: z.enum(['none', 'here']), claim: z.int().exactOptional() }),
+  z.object({
+    kind: z.enum(['none', 'here']),
+    claim: z.int().exactOptional(),
+    machine: z.string().exactOptional(),
+    replaces: hostIdText.exactOptional()
+  }),
   z.object({ kind: z.literal('received'), from: hostIdText, transfer: z.string() }),
   z.object({ kind: z.literal('moved'), to: hostIdText, transfer: z.string() })
 ])

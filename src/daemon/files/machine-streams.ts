@@ -136,7 +136,7 @@ export async function receive(
 /** Returns each chunk when the trash has made room for it. */
 export async function* withRoom(
   chunks: AsyncIterable<Uint8Array>,
-  { free }: Room
+  { free }: Pick<Room, 'free'>
 ): AsyncGenerator<Uint8Array> {
   let freedBytes = 0
   for await (const bytes of chunks) {

@@ -13,6 +13,7 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { hostLossTimeoutMs } from '#core/run/claims.ts'
 import { isPinnedMove } from '#core/files/carried-files.ts'
+import { hasCopies } from '#core/files/copies.ts'
 import { reservedDiskMiB } from '#core/files/kept-files.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import { fetchFailedReason, fetchingReason } from '#core/status/reasons.ts'
@@ -22,6 +23,7 @@ import { copyName, movedMemoryName } from '#slice/contract.ts'
 import type { EntityStatus } from '#slice/status.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { FileLosses } from './file-losses.ts'
+import type { KeptCopies } from './kept-copies.ts'
 import type { MachineFiles } from './machine-files.ts'
 import type { MachineMemory } from './machine-memory.ts'
 import { receiveArchive } from './machine-streams.ts'
@@ -45,6 +47,7 @@ export interface MovedFilesParts extends HostParts<'records' | 'slices' | 'log'>
   readonly sharedFiles: SharedFiles
   readonly memory: MachineMemory
   readonly snapshots: Snapshots
+  readonly keptCopies: KeptCopies
   readonly seeds: Seeds
   readonly restarts: PlannedRestarts
   readonly renewals: SliceRenewals
@@ -125,8 +128,7 @@ export class MovedFiles {
     const former = from === null && lost === null ? losses.abandonedBy(violin.id, entity) : null
     if (former !== null)
       losses.expect(violin.id, entity.name, `on ${nameOf(former)}, which no longer runs it`)
-    const mayHaveCopies =
-      entity.snapshotSeconds !== undefined || sharedFiles.formerHosts(violin.id, entity).length > 0
+    const mayHaveCopies = hasCopies(entity) || sharedFiles.formerHosts(violin.id, entity).length > 0
     if (from === null && !mayHaveCopies) return null
     const reason = from === null ? 'looks for copies of its files' : `${fetchingReason} from ${nameOf(from)}`
     const transfer = {
@@ -199,7 +201,7 @@ export class MovedFiles {
       run?.origin != null && run.keptSince === machine.keptSince && seeds.started(violin.id, machine)
     if (transfer?.reason !== '' && archive === null && !isSeeded) return renewals.prune()
     // After a crash, the machine would start from an older copy.
-    if (archive !== null && machine.snapshotSeconds !== undefined)
+    if (archive !== null && hasCopies(machine))
       snapshots.storeMoved(violin.id, machine, archive).catch((error: unknown) => {
         log.warn('copy not stored', {
           violin: violin.id,
@@ -214,8 +216,9 @@ export class MovedFiles {
 
   /** Returns the warning about the files of a running machine; empty: none. */
   warningOf(violin: ViolinId, entity: string): string {
-    const { losses, snapshots } = this.#parts
-    return [losses.warningOf(violin, entity), snapshots.warningOf(violin, entity)].filter(Boolean).join('; ')
+    const { losses, snapshots, keptCopies } = this.#parts
+    const warnings = [losses, snapshots, keptCopies].map((part) => part.warningOf(violin, entity))
+    return warnings.filter(Boolean).join('; ')
   }
 
   /** Deletes all files of machines that their owner has stopped or removed, or that must run on other hosts. */
@@ -255,8 +258,7 @@ export class MovedFiles {
       }
       const hasOtherFiles = entity.keptSince !== undefined && !isPinnedMove(entity)
       if (from !== null && transfer.path === null && !hasOtherFiles) this.#expectLoss(view, entity, from)
-      if (transfer.path === null && entity.snapshotSeconds !== undefined)
-        await this.#fetchCopy(violin, entity)
+      if (transfer.path === null && hasCopies(entity)) await this.#fetchCopy(violin, entity)
       const formerHosts =
         transfer.path === null && !hasOtherFiles ? sharedFiles.formerHosts(violin, entity) : []
       for (from of formerHosts) {

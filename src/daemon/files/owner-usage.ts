@@ -20,7 +20,7 @@ import { storedViolins } from './last-runs.ts'
 /** Measuring takes long. It is repeated when the free space has changed enough, and at least at this interval. */
 const measureMs = 60_000
 /** The folders with copies and logs of machines, by VIOLIN. */
-const furtherFolders = ['checkpoints', 'snapshots', 'seeds', 'logs'] as const
+const furtherFolders = ['checkpoints', 'kept-copies', 'snapshots', 'seeds', 'logs'] as const
 /** Stands for the owners of files whose records this host lacks. */
 const unknownOwner = 'unknown' as HostId
 

@@ -1,5 +1,5 @@
 /**
- * Keeps copies of the changed files of machines with `snapshot:` that run on this host or may fail over to it. The copies
+ * Keeps copies of the changed files of machines with `snapshot:` and without `keep:` that run on this host or may fail over to it. The copies
  * stay on this host's disk, so that they outlive the machines and this daemon. A copy is replaced only by a descendant of
  * it (core/files/file-history.ts). Otherwise it is set aside.
  */
@@ -120,7 +120,7 @@ export class Snapshots {
   /** Returns a warning if the last copy of a machine has failed, or a host cannot get it; empty: neither. */
   warningOf(violin: ViolinId, name: string): string {
     const entity = findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], name)
-    if (entity?.snapshotSeconds === undefined) return ''
+    if (entity === undefined || !hasCopies(entity)) return ''
     const failure = this.#loop.failureOf(this.#pathOf(violin, entity)) ?? this.#olderSpare(violin, entity)
     return failure === null ? '' : `its files are not copied: ${failure}`
   }

@@ -405,6 +405,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     'slices',
     'doors',
     'kept',
+    'kept-copies',
     'checkpoints',
     'moved',
     'renewed',

@@ -23,6 +23,7 @@ import { joinMesh, nameOf } from '../membership/founding.ts'
 const formerState = [
   'store',
   'kept',
+  'kept-copies',
   'checkpoints',
   'moved',
   'renewed',

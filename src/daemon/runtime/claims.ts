@@ -6,6 +6,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { acceptsSeed, awaitsFetch, isPinnedMove } from '#core/files/carried-files.ts'
+import { failoverGroupOf } from '#core/files/kept-copies.ts'
 import { isAttached } from '#core/layout/doors.ts'
 import {
   displacedBy,
@@ -118,7 +119,7 @@ export class Claims {
     const ended = new Map(violins.map((violin) => [violin.id, this.#endReason(violin)]))
     const refused = this.#refusals(pending, decisions, ended)
     for (const [index, { violin, entity, input }] of pending.entries()) {
-      const refusal = ended.get(violin.id) ?? refused.get(violin.id)?.get(entity.name)
+      const refusal = ended.get(violin.id) ?? this.#refusalOf(violin, entity, refused.get(violin.id))
       this.#apply(violin.id, entity, decisions[index] as Decision, refusal)
       const entry = this.#ledger.entity(violin.id, entity.name)
       if (entry?.canEnter === true) entry.canEnter = refusal === undefined && keepsFailedMachine(input, view)
@@ -352,6 +353,18 @@ export class Claims {
     })
     this.#resourceClaims = claims
     return refusals(claims, this.#limits())
+  }
+
+  /** Machines that fail over together pass on to the next host together. */
+  #refusalOf(
+    violin: ViolinView,
+    { name }: SpecEntity,
+    refused: ReadonlyMap<string, string> = new Map()
+  ): string | undefined {
+    if (refused.size === 0 || refused.has(name)) return refused.get(name)
+    const other = failoverGroupOf(violin.spec, name).find((one) => refused.has(one.name))
+    if (other === undefined || this.activeClaim(violin.id, name) > 0) return undefined
+    return `it must run beside ${other.name}, which this host refuses`
   }
 
   /** A machine that leaves this host keeps its former size here. It may leave because the new size does not fit. */

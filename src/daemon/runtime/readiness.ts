@@ -6,6 +6,7 @@ import { acceptsSeed, awaitsFetch } from '#core/files/carried-files.ts'
 import { fileSetsNeededOn } from '#core/run/image-access.ts'
 import type { DesiredViolin, LocalPart } from '#core/run/reconcile.ts'
 import type { ImageHash } from '#core/spec/image.ts'
+import { survivesHost } from '#core/spec/spec.ts'
 import { storedContentsOf } from '#core/spec/stored-files.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
@@ -67,7 +68,7 @@ export class Readiness {
     }))
   }
 
-  /** Returns the images of entities that do not run yet, and the file sets that this host needs now or after a failover. */
+  /** Returns the images of entities that do not run yet, and the files that this host needs now or after a failover. */
   #wantedImages(assigned: readonly Assigned[]): Map<ImageHash, WantedImage> {
     const images = new Map<ImageHash, WantedImage>()
     const self = this.#parts.host.identity.id
@@ -77,7 +78,15 @@ export class Readiness {
         if (image.hash !== null && !this.#parts.violins.isRunning(violin.id, name))
           images.set(image.hash, { name: image.name, hosts })
       const sets = fileSetsNeededOn(self, violin)
-      if (sets.size === 0 || this.#parts.claims.refusesMachinesOf(violin)) continue
+      const spares =
+        violin.spec?.entities.filter((one) => survivesHost(one) && one.hosts.includes(self)) ?? []
+      if (sets.size + spares.length === 0 || this.#parts.claims.refusesMachinesOf(violin)) continue
+      // Only the host that fails may have the image of a machine whose files are copied.
+      for (const { name, image } of spares) {
+        if (image.hash === null || this.#parts.violins.isRunning(violin.id, name)) continue
+        images.set(image.hash, { name: image.name, hosts })
+        this.#parts.images.canUse(violin, image.hash)
+      }
       for (const set of sets) {
         images.set(set, { name: violin.name, hosts, isFileSet: true })
         // Checks the owner's access now: the owner's hosts may be unreachable at a failover.

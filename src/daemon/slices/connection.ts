@@ -4,9 +4,8 @@ import type { ZodType } from 'zod'
 import { connect, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { asError, type ErrorData, errorFrom, ViolinError } from '#core/base/errors.ts'
-import type { CopyRequest } from '#core/base/session.ts'
 import { stallTimer } from '#process/stall.ts'
-import type { SliceMethods, SliceReplyLine, SliceSessionRequest } from '#slice/contract.ts'
+import type { SliceMethods, SliceReplyLine } from '#slice/contract.ts'
 import { type SliceEvent, type SliceStatus, sliceAnswers, sliceEvent } from '#slice/status.ts'
 import { decodeLine, encodeLine, LineSplitter } from '#slice/json-lines.ts'
 
@@ -135,7 +134,7 @@ export class SliceConnection {
 }
 
 /** Opens a session of the slice at `path`; the stream carries session frames. Throws ViolinError. */
-export async function openSession(path: string, request: SliceSessionRequest | CopyRequest): Promise<Duplex> {
+export async function openSession(path: string, request: SliceMethods['session'][0]): Promise<Duplex> {
   const socket = await connectSocket(path).catch((error: unknown) => {
     throw new ViolinError(
       'not-running-here',

@@ -4,18 +4,12 @@ import type { Duplex } from 'node:stream'
 import { setTimeout } from 'node:timers/promises'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { CopyRequest } from '#core/base/session.ts'
 import { defaultDiskRule, type DiskRule } from '#core/files/kept-files.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { hungAfterMs } from '#core/run/slice-silence.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
-import {
-  contractVersion,
-  type SliceMethods,
-  type SliceSpec,
-  type SliceSessionRequest
-} from '#slice/contract.ts'
+import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contract.ts'
 import type { SliceEvent, SliceStatus, KeyShare } from '#slice/status.ts'
 import { openSession, SliceConnection, type SliceMessage } from './connection.ts'
 import { openKeptFolder } from './kept-folder.ts'
@@ -278,7 +272,7 @@ export class Slice {
   }
 
   /** Opens a session; the stream carries session frames (core/base/session.ts). Throws ViolinError. */
-  async session(request: SliceSessionRequest | CopyRequest): Promise<Duplex> {
+  async session(request: SliceMethods['session'][0]): Promise<Duplex> {
     this.#watchdog.assertAnswers()
     if (this.#isAwaited) throw silenceError(awaitedEvidence)
     return openSession(pathsOf(this.#options).control, request)

@@ -20,7 +20,7 @@ import { servicePaths } from '#core/routing/config-paths.ts'
 import { machineSpecOf } from '#core/run/reconcile.ts'
 import { readFailure, refusedMark, silentSliceReason, waitKind } from '#core/status/reasons.ts'
 import { eligibleHosts, missingVswitchProblem } from '#core/status/vswitch-problems.ts'
-import type { Jetway, Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
+import { type Jetway, type Spec, type SpecEntity, type SpecLan, survivesHost } from '#core/spec/spec.ts'
 import type { EntityConfig, Show, ShowEntity, ShowJetway, ShowLan, ViolinState } from '#api/results.ts'
 import { startScript } from '#process/services/start-script.ts'
 import { crypto } from '../local/crypto.ts'
@@ -446,7 +446,7 @@ function showEntity(
     host: host === null ? null : nameOf(host),
     hostId: host,
     hosts: entity.hosts.map(nameOf),
-    restart: entity.restart,
+    restart: survivesHost(entity) ? 'failover' : entity.restart,
     ...(entity.keptSince === undefined ? {} : { keep: true }),
     by: entity.by === undefined ? null : nameOf(entity.by),
     state,

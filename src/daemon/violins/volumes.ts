@@ -79,8 +79,11 @@ export class Volumes {
         usable.filter((one) => one.name === name && !one.isUndecided),
         place
       )
-      const isLatest = volume !== undefined && (place === undefined || isSameFiles(place.files[0], volume))
-      const awaited = place?.hosts.find((host) => silent.includes(host))
+      const silentKeeper = silent.find((host) => host === place?.keeper)
+      const hasLatestFiles =
+        volume !== undefined && (place === undefined || isSameFiles(place.files[0], volume))
+      const isLatest = hasLatestFiles && silentKeeper === undefined
+      const awaited = silentKeeper ?? place?.hosts.find((host) => silent.includes(host))
       const undecided = usable.find((one) => one.name === name && one.isUndecided)?.host
       const missing = isLatest ? undefined : (awaited ?? undecided)
       if (missing !== undefined)

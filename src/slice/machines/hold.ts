@@ -79,8 +79,11 @@ export class Hold {
     ])
   }
 
-  /** Runs a measurement while the chosen machines are paused. It also runs if one fails to pause. */
-  async whilePaused<T>(isChosen: (run: MachineRun) => boolean, work: () => Promise<T>): Promise<T> {
+  /** Runs a measurement or a copy while the chosen machines are paused. `work` gets those that this call could pause. */
+  async whilePaused<T>(
+    isChosen: (run: MachineRun) => boolean,
+    work: (paused: readonly MachineRun[]) => Promise<T>
+  ): Promise<T> {
     while (this.#measuring !== null) await this.#measuring.ended
     const chosen = [...this.#options.entries()].flatMap((entry) => {
       const { run, state } = entry
@@ -93,8 +96,8 @@ export class Hold {
     this.#measuring = { runs, ended }
     try {
       for (const run of runs) this.#paused.add(run)
-      await Promise.allSettled(runs.map(async ({ machine }) => machine.pause?.()))
-      return await work()
+      const pauses = await Promise.allSettled(runs.map(async ({ machine }) => machine.pause?.()))
+      return await work(runs.filter((_, index) => pauses[index]?.status === 'fulfilled'))
     } finally {
       await Promise.all(chosen.map(({ entry, run }) => this.#resumeRun(entry, run)))
       this.#measuring = null

@@ -46,15 +46,15 @@ test('a machine gets new files only if no member can have its former ones', () =
       [a, none],
       [b, null]
     ]),
-    { kind: 'wait', host: b }
+    { kind: 'wait', hosts: [b] }
   )
-  assert.deepEqual(locate([[a, { kind: 'moved', to: c }]], a), { kind: 'wait', host: c })
+  assert.deepEqual(locate([[a, { kind: 'moved', to: c }]], a), { kind: 'wait', hosts: [c] })
   assert.deepEqual(
     locate([
       [a, { kind: 'received', from: b }],
       [b, null]
     ]),
-    { kind: 'wait', host: b }
+    { kind: 'wait', hosts: [b, a] }
   )
   assert.deepEqual(
     locate(

@@ -682,3 +682,21 @@ test('without failover, an entity runs on its own host only, after any kills and
     { numRuns: 300 }
   )
 })
+
+test('a machine whose kept files are copied leaves its host only when that host is lost', () => {
+  const copied = (state: RunState): ClaimInput =>
+    claimInput({ restart: 'on-failure', survivesHost: true, claims: claimsOf([A, 1, state]) })
+  const afterSilence = (ms: number): HostView => viewOf(B, { lostForMs: (host) => (host === A ? ms : null) })
+  for (const state of ['running', 'stopped', 'failed'] as const) {
+    assert.partialDeepStrictEqual(decide(copied(state), afterSilence(hostLossTimeoutMs - 1)), {
+      kind: 'stand-down',
+      retryInMs: 1
+    })
+    assert.partialDeepStrictEqual(decide(copied(state), afterSilence(hostLossTimeoutMs)), {
+      kind: 'run',
+      claim: 2
+    })
+  }
+  const group = Array.from({ length: maxConcurrentTakeovers + 1 }, () => copied('running'))
+  assert.ok(decideAll(group, afterSilence(hostLossTimeoutMs)).every(({ kind }) => kind === 'run'))
+})

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { setImmediate as settle } from 'node:timers/promises'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
+import type { KeptCopy } from '#core/files/kept-copies.ts'
 import type { KeptState } from '#core/files/kept-files.ts'
 import { KeptDuplicates } from '#daemon/files/kept-duplicates.ts'
 import type { KeptId, KeptNote } from '#daemon/files/kept-store.ts'
@@ -22,6 +23,8 @@ class Host {
   note: KeptNote = { kind: 'here', claim: 1 }
   isConnected = true
   hasLeft = false
+  newestCopy: Pick<KeptCopy, 'host' | 'claim'> | undefined
+  machine = specEntity('m', { hosts: [self, other], keptSince: 1 })
   stateOfOther = (): Promise<KeptState> => Promise.resolve({ kind: 'here', bytes: 1 })
   sync = (): Promise<void> => Promise.resolve()
   isUnused = (): Promise<boolean> => Promise.resolve(true)
@@ -38,9 +41,14 @@ class Host {
     } as unknown as Parts['store'],
     handover: { stateOn: () => this.stateOfOther() } as unknown as Parts['handover'],
     isConnected: () => this.isConnected,
+    isLost: () => !this.isConnected,
+    claimOf: () => 0,
+    nameOf: String,
+    eventLog: { add: () => undefined } as never,
+    keptCopies: { findNewest: async () => this.newestCopy } as never,
     hasLeft: () => this.hasLeft,
     isUnused: () => this.isUnused(),
-    machineOf: () => specEntity('m', { hosts: [self, other], keptSince: 1 }),
+    machineOf: () => this.machine,
     discard: async (id) => {
       this.discarded.push(id)
       this.note = { kind: 'none' }
@@ -142,4 +150,26 @@ test('a machine cannot start with files that its host is giving up', async () =>
   unused.resolve(true)
   await settle()
   assert.deepEqual([host.discarded, host.waits], [[files], false])
+})
+
+test('if the later host is lost, only a copy of its run replaces the files of a machine with `snapshot:`', async () => {
+  for (const [newestCopy, discarded] of [
+    [undefined, []],
+    [{ host: self, claim: 1 }, []],
+    [{ host: other, claim: 2 }, [files]]
+  ] as const) {
+    const host = new Host()
+    Object.assign(host, { isConnected: false, newestCopy, machine: { ...host.machine, snapshotSeconds: 10 } })
+    await host.check()
+    assert.deepEqual([host.discarded, host.waits], [discarded, discarded.length === 0])
+  }
+})
+
+test('files from a failover do not wait for the lost host that the record still names', () => {
+  const host = new Host()
+  host.runs.clear()
+  Object.assign(host, { isConnected: false, machine: { ...host.machine, keptOn: other } })
+  assert.equal(host.waits, true)
+  host.note = { kind: 'here', claim: 3, replaces: other }
+  assert.equal(host.waits, false)
 })

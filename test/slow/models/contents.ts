@@ -9,8 +9,8 @@ import {
   type Tree,
   treeToolPath
 } from '../../support/tree-tool.ts'
-import { clientOf, exec, inside } from '../../support/world.ts'
-import { appPath, type Machine, notePath, owner, pathOf, sharedPath, violin } from './model.ts'
+import { exec, inside } from '../../support/world.ts'
+import { appPath, type Machine, notePath, owner, pathOf, sharedPath } from './model.ts'
 import { CommandFailed, type World } from './world.ts'
 
 /** Its files change during operations, so it is no part of the tree. */
@@ -102,10 +102,9 @@ async function installTool({ lab }: World, machine: Machine): Promise<void> {
   const script = `[ -x $0 ] || { mkdir -p /opt; cat > $0; [ $(wc -c < $0) = $1 ]; ${syncOf(machine)}; chmod +x $0; }`
   if ((await exec(host, pathOf(machine), 'test', '-x', treeToolPath)).status === 0) return
   const input = readFileSync(buildTreeTool())
-  await clientOf(host)
-    .violin(violin)
-    .exec(machine.name, ['sh', '-ec', script, treeToolPath, String(input.length)], { input })
-    .catch((error: Error) => Promise.reject(new CommandFailed(error.message)))
+  const argv = ['sh', '-ec', script, treeToolPath, String(input.length)]
+  const { status, stderr } = await host.runViolin(['exec', pathOf(machine), '--', ...argv], { input })
+  if (status !== 0) throw new CommandFailed(`violin exec: ${stderr}`)
 }
 
 /** Drops the shared files of other machines, and the times of the image's files, which are those of the last start. */

@@ -136,10 +136,10 @@ export function allowMove({ allowed }: Machine): void {
   if (allowed.restart === 'no') allowed.restart = 'may'
 }
 
-/** Allows a machine to end without a chance to hand over its files. One with `keep:` has them on its host's disk. */
+/** Allows a machine to end without a chance to hand over its files. One with `keep:` waits for them, unless it has copies. */
 export function allowEnd(machine: Machine): void {
   allowMove(machine)
-  machine.allowed.loss ||= machine.entry.keep !== true
+  machine.allowed.loss ||= machine.entry.keep !== true || machine.entry.snapshot !== undefined
   machine.allowed.host = null
 }
 

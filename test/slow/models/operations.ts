@@ -4,6 +4,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Plan, Show } from '#api/results.ts'
 import type { Random } from '../../../sim/random.ts'
 import { busyFolder, edit, syncOf } from './contents.ts'
@@ -55,6 +56,8 @@ export interface Operation {
   readonly draw: (context: Context) => Action | null | Promise<Action>
 }
 
+/** Other hosts take over after ten seconds, and then restore a copy. */
+const failoverMs = 18_000
 const maxWritesDuringMove = 30
 const machineCount = { least: 2, most: 5 }
 
@@ -63,6 +66,7 @@ export const operations: Readonly<Record<string, Operation>> = {
   // A machine with `snapshot:` cannot have `on:`.
   pin: { weight: 2, draw: (context) => ('snapshot' in context.machine.entry ? null : pin(context)) },
   migrate: { weight: 6, draw: migrate },
+  failover: { weight: 5, draw: failover },
   restart: {
     weight: 2,
     draw: ({ world, machine, at }) => {
@@ -184,6 +188,11 @@ const edits: readonly ((context: Context) => string)[] = [
     machine.allowed.files = machine.entry.keep === true ? 'go' : 'may-go'
     return toggle(machine, 'keep', true)
   },
+  ({ machine: { name, entry } }) => {
+    if (entry.keep !== true || entry.volumes !== undefined) return 'nothing'
+    entry.volumes = { [busyFolder]: `rows-${name}-${randomUUID()}` }
+    return `volume of ${name}`
+  },
   ({ random, machine }) => {
     machine.entry.files[notePath] = `applied ${random.bits()}\n`
     return `note of ${machine.name}`
@@ -214,8 +223,8 @@ function toggle<Word extends 'keep' | 'snapshot' | 'restart' | 'link' | 'users'>
   value: Machine['entry'][Word]
 ): string {
   // Copies are only for machines that fail over.
-  if (word === 'snapshot' && ('keep' in entry || 'restart' in entry)) return 'nothing'
-  if (word === 'keep' || word === 'restart') delete entry.snapshot
+  if (word === 'snapshot' && 'restart' in entry) return 'nothing'
+  if (word === 'restart') delete entry.snapshot
   if (word in entry) delete entry[word]
   else entry[word] = value
   return `${word in entry ? 'set' : 'unset'} ${word} of ${name}`
@@ -228,7 +237,7 @@ async function apply({ model, world }: Context, change: string): Promise<Action>
       if (steps.find((step) => step.what === 'entity' && step.name === name)?.kind !== 'restart') return []
       if (allowed.restart !== 'must') Object.assign(allowed, { restart, moves: true })
       if (entry.keep !== true && allowed.files === 'stay') allowed.files = 'may-go'
-      allowed.loss ||= entry.snapshot !== undefined
+      allowed.loss ||= entry.snapshot !== undefined && entry.keep !== true
       return [name]
     })
   const restarts = follow(JSON.parse(await world.violin('plan', world.file, '--json')) as Plan, 'must')
@@ -286,6 +295,22 @@ function migrate({ random, model, world, show, machine, at }: Context): Action {
       await (churns ? run() : writeDuring(run, world, machine))
     }
   }
+}
+
+/** Cuts the power of the host of a machine with `snapshot:`, until the machine runs on another one. */
+function failover(context: Context): Action | null {
+  const { model, world, show, machine } = context
+  // The lost host could be the only one with room.
+  if (machine.entry.snapshot === undefined || model.hosts.some((one) => isRestricted(one) || one.isRevoked))
+    return null
+  const lost = world.lab.host(entityIn(show, machine.name)?.host ?? owner)
+  for (const one of machinesOn(context, lost.name)) allowEnd(one)
+  const run = async (): Promise<void> => {
+    await lost.killAll()
+    await pause(failoverMs)
+    await world.startDaemon(lost.name)
+  }
+  return { text: `lose the host of ${machine.name}`, hosts: [lost.name], run }
 }
 
 /** Creates files during a move, each in a new session. */

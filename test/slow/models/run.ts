@@ -5,6 +5,7 @@ import { Lab } from '#test-mesh/lab.ts'
 import { Random } from '../../../sim/random.ts'
 import { buildTreeTool, treeToolPath } from '../../support/tree-tool.ts'
 import { nearMs } from '../../support/world.ts'
+import { unpackRelease, upgrade } from '../upgrades/release.ts'
 import { busyFolder, type Contents, readContents, writeRows } from './contents.ts'
 import { Disks } from './disks.ts'
 import { extraOperations } from './extras.ts'
@@ -49,6 +50,8 @@ const lookMs = 200
 const networkShare = 0.5
 /** Share of the seeds that have the network, a jetway and renames. */
 const extrasShare = 0.25
+/** Share of the seeds whose hosts and machines begin with the previous release. */
+const upgradeShare = 0.25
 const faultShare = 0.55
 /** A quarter of the faults outlast the ten seconds after which other hosts take over. */
 const faultMs = { short: [100, 2_500], long: [12_000, 16_000], longShare: 0.25 } as const
@@ -58,12 +61,15 @@ const harmlessMs = 6_000
 /** Throws at the first violation. Removes the lab at the end. */
 export async function runSeed(options: RunOptions): Promise<void> {
   using disks = new Disks()
+  using release = new Random(options.seed, 'upgrade').chance(upgradeShare) ? unpackRelease() : null
   await using lab = await Lab.create(hostNames.map((name) => ({ name, delayMs: nearMs })))
   disks.attach(lab)
   const world = new World(lab, disks)
   try {
-    const model = await begin(world, new Random(options.seed, 'start'))
+    for (const host of lab.hosts) host.program = release?.program ?? host.program
+    const model = await begin(world, new Random(options.seed, 'start'), release !== null)
     for (const { name, entry } of model.machines) options.log(`${name}: ${JSON.stringify(entry)}`)
+    if (release !== null) await upgradeAll(world, model, options)
     const hasExtras = new Random(options.seed, 'extras').chance(extrasShare)
     const hasNetwork = hasExtras || new Random(options.seed, 'network').chance(networkShare)
     using _network = hasNetwork ? await createNetwork(world, model) : null
@@ -88,7 +94,7 @@ export async function runSeed(options: RunOptions): Promise<void> {
 }
 
 /** Founds the mesh, and starts three machines that have files. */
-async function begin(world: World, random: Random): Promise<Model> {
+async function begin(world: World, random: Random, isPrevious: boolean): Promise<Model> {
   const keepsSometimes = (): { keep?: true } => (random.chance(0.5) ? { keep: true } : {})
   const model: Model = {
     hosts: hostNames.map((name) => ({
@@ -108,7 +114,9 @@ async function begin(world: World, random: Random): Promise<Model> {
     jetway: null
   }
   for (const { name, entry } of model.machines) {
-    if (entry.keep === true && random.chance(0.7)) entry.volumes = { [busyFolder]: `rows-${name}` }
+    const hasNewWords = entry.keep === true && !isPrevious
+    if (hasNewWords && random.chance(0.7)) entry.volumes = { [busyFolder]: `rows-${name}` }
+    if (hasNewWords && random.chance(0.6)) entry.snapshot = '10s'
     if (random.chance(0.5)) entry.users = true
     if (random.chance(0.3)) entry.shared = { [sharedPath]: '' }
     if (random.chance(0.2)) entry.files[treeToolPath] = buildTreeTool()
@@ -122,6 +130,27 @@ async function begin(world: World, random: Random): Promise<Model> {
     for (const { draw } of Object.values(fileOperations)) await draw({ random, model, world, machine })?.run()
   }
   return model
+}
+
+/** Upgrades the hosts one by one, and then the machines, while these write. Throws if a file is lost. */
+async function upgradeAll(world: World, model: Model, { seed, log, count }: RunOptions): Promise<void> {
+  count('upgrade')
+  const others = new Random(seed, 'order').sample(hostNames.slice(1), hostNames.length - 1)
+  log(`upgrade ${[owner, ...others].join(', ')}`)
+  const writers = await Promise.all(model.machines.map((one) => writeRows(world, one)))
+  for (const name of [owner, ...others]) await upgrade(world.lab.host(name))
+  await world.lab.waitUntilConverged()
+  await world.violin('apply', world.file, '--yes', '--update', '--pull', 'never')
+  const now = await settle(world, model, { ...recovery, ...effects })
+  await Promise.all(writers.map((collect) => collect()))
+  for (const machine of model.machines) {
+    machine.allowed = nothingAllowed()
+    const found = await readContents(world, machine)
+    const step = { before: now, events: [] }
+    const violations = violationsOf(fileInvariants, (check) => check(machine, found, now, step))
+    if (violations.length > 0) throw new Error(violations.join('\n'))
+    adopt(machine, found)
+  }
 }
 
 async function addJetway(world: World, model: Model): Promise<void> {

@@ -21,11 +21,10 @@ import type { EntityPlace, Placement } from '../resolve.ts'
 import { describeGap, describeLack, type DriverGap, isJailGap } from '../../spec/driver-gaps.ts'
 import { type Acceleration, type DriverName, driverTraits, isNamespace } from '../../spec/drivers.ts'
 import { tinyImage } from '../../spec/image.ts'
-import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
+import { hostsPerEntity, lacksKeptCopies, type Spec, survivesHost, type Topology } from '../../spec/spec.ts'
 import type { SpecEntity, TopologyEntity } from '../../spec/spec.ts'
 import { oldestPeer } from '../../spec/capabilities.ts'
-import { hasMounts, lacksMounts } from '../../spec/volumes.ts'
-import { volumeGroups } from '../volumes.ts'
+import { hasMounts, lacksMounts, volumeGroups } from '../../spec/volumes.ts'
 import { cableCosts } from './cable-costs.ts'
 import { type CostlyPair, type RoundTrip, shortenPaths } from './shorten-paths.ts'
 import { distancesBetween, type Located } from './distances.ts'
@@ -428,6 +427,8 @@ function lackOf(host: PlacementHost, entity: EntitySize): { text: string; comman
     return { text: 'has no ids for `users:`', command: 'violin doctor' }
   if (host.lacksMounts === true && hasMounts(entity))
     return { text: `runs release ${oldestPeer}, which ${lacksMounts}`, command: 'violin upgrade --check' }
+  if (host.lacksMounts === true && survivesHost(entity))
+    return { text: `runs release ${oldestPeer}, which ${lacksKeptCopies}`, command: 'violin upgrade --check' }
   if (usr === 'host' && host.sharesUsr !== true)
     return { text: 'does not share its /usr', command: 'violin settings set shareUsr true' }
   return null

@@ -78,7 +78,7 @@ class Conversion {
     this.#storage = new Storage(reader, running, {
       ...options,
       hostOf: (service) => this.#placing.hostOf(service),
-      failsOver: (service) => this.#placing.failsOver(service),
+      failsOver: (service) => this.#placing.failsOver(service) && !this.#placing.keeps(service, service.name),
       project: project.name
     })
   }

@@ -27,7 +27,7 @@ export class Placing {
     return withValue(extension[word]) ?? withValue(this.#project.extension.defaults?.entries[word])
   }
 
-  /** Such a service asks for other hosts, and can therefore have no kept files. */
+  /** Such a service asks for other hosts. */
   failsOver(service: Service): boolean {
     return (
       this.written(service, 'restart')?.text === 'failover' || this.written(service, 'snapshot') !== undefined
@@ -37,11 +37,18 @@ export class Placing {
   keeps(service: Service, machine: string): boolean {
     const written = this.written(service, 'keep')
     if (written !== undefined) return written.text !== 'false'
-    if (this.failsOver(service)) return false
+    if (this.failsOver(service)) return this.#keepsDespiteFailover(service)
     // A volume must not be in memory, so its host reports what it lacks.
     if (service.mounts.some(({ kind }) => kind === 'volume')) return true
     const driver = String(contentOf(this.driverOf(service, machine)))
     return this.#options.canKeep?.(machine, driver, this.hostOf(service)) ?? true
+  }
+
+  /** A named volume has its own life. It fails over only with the service's own `snapshot:`. */
+  #keepsDespiteFailover(service: Service): boolean {
+    const hasNamedVolume = service.mounts.some((mount) => mount.kind === 'volume' && mount.name !== null)
+    const hasOwnSnapshot = withValue(service.extension.snapshot) !== undefined
+    return hasNamedVolume && (hasOwnSnapshot || this.written(service, 'restart')?.text !== 'failover')
   }
 
   /** Returns undefined if placement chooses the host. */

@@ -218,7 +218,7 @@ volumes: { data: }
   )
 })
 
-test('a volume of several services has one name, and none of them fails over', () => {
+test('a volume of several services has one name, and is no folder of a root that fails over', () => {
   const text = (words: string) => `name: app
 services:
   a: { image: nginx, volumes: ['data:/a'] }
@@ -227,8 +227,9 @@ volumes: { data: { name: app_data } }
 `
   const { hosts } = convert(text(''))
   assert.deepEqual([hosts.a.volumes, hosts.b.volumes], [{ '/a': 'data' }, { '/b': 'data' }])
+  assert.deepEqual(convert(text('snapshot: 1m')).hosts.b.volumes, { '/b': 'data' })
   assert.match(
-    convert(text('snapshot: 1m')).problems.join(),
+    convert(text('snapshot: 1m, keep: false')).problems.join(),
     /^compose.yaml:4:.* several machines write the volume data/
   )
 })
