@@ -66,7 +66,7 @@ export const operations: Readonly<Record<string, Operation>> = {
   // A machine with `snapshot:` cannot have `on:`.
   pin: { weight: 2, draw: (context) => ('snapshot' in context.machine.entry ? null : pin(context)) },
   migrate: { weight: 6, draw: migrate },
-  failover: { weight: 5, draw: failover },
+  failover: { weight: 12, draw: failover },
   restart: {
     weight: 2,
     draw: ({ world, machine, at }) => {
@@ -299,10 +299,11 @@ function migrate({ random, model, world, show, machine, at }: Context): Action {
 
 /** Cuts the power of the host of a machine with `snapshot:`, until the machine runs on another one. */
 function failover(context: Context): Action | null {
-  const { model, world, show, machine } = context
+  const { random, model, world, show } = context
+  const copied = model.machines.filter(({ entry, isStopped }) => entry.snapshot !== undefined && !isStopped)
   // The lost host could be the only one with room.
-  if (machine.entry.snapshot === undefined || model.hosts.some((one) => isRestricted(one) || one.isRevoked))
-    return null
+  if (copied.length === 0 || model.hosts.some((one) => isRestricted(one) || one.isRevoked)) return null
+  const machine = random.pick(copied)
   const lost = world.lab.host(entityIn(show, machine.name)?.host ?? owner)
   for (const one of machinesOn(context, lost.name)) allowEnd(one)
   const run = async (): Promise<void> => {

@@ -105,7 +105,7 @@ async function begin(world: World, random: Random, isPrevious: boolean): Promise
     })),
     machines: [
       newMachine('m1', { driver: random.chance(0.25) ? 'uml' : 'netns', ...keepsSometimes() }),
-      newMachine('m2', { snapshot: '10s' }),
+      newMachine('m2', { snapshot: '10s', ...(!isPrevious && keepsSometimes()) }),
       newMachine('m3', keepsSometimes())
     ],
     mtu: 1_500,
