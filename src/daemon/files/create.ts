@@ -135,7 +135,7 @@ function createKeptParts(
   given: CommonParts & { trash: Trash; sentFiles: SentFiles; store: KeptStore; losses: FileLosses },
   cleanup: AsyncDisposableStack
 ): KeptParts & { keptCopies: KeptCopies } {
-  const { claimOf, isAlive, isUnused, refusesMachinesOf } = runtime
+  const { claimOf, runsHere, isUnused, refusesMachinesOf } = runtime
   const hasLeft = (one: HostId): boolean => peers.isFormerMember(one) && !mesh.isMember(one)
   const common = { ...given, claimOf, isUnused, hasLeft }
   const checkpoints = new CheckpointStore({
@@ -149,7 +149,7 @@ function createKeptParts(
     copies: new KeptCopyStore(join(dir, 'kept-copies')),
     assertSpace: (violin: ViolinId, bytes: number) => checkpoints.assertSpace(violin, dir, bytes)
   }
-  const keptCopies = new KeptCopies({ ...copying, isAlive, refusesMachinesOf })
+  const keptCopies = new KeptCopies({ ...copying, runsHere, refusesMachinesOf })
   cleanup.defer(() => keptCopies.close())
   const restore = (id: KeptId): Promise<void> =>
     keptFiles.finishRename(id).then(() => checkpoints.restore(id))

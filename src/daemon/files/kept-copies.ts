@@ -43,6 +43,12 @@ const dataRequest = z.object({ violin: violinId, id: copyId })
 
 type Group = readonly SpecEntity[]
 
+/** A host that runs a machine, and the root of that machine. */
+interface Source {
+  readonly host: HostId
+  readonly root: KeptId
+}
+
 export interface KeptCopiesParts extends HostParts<'records' | 'mesh' | 'slices' | 'eventLog'> {
   readonly self: HostId
   readonly store: KeptStore
@@ -50,8 +56,8 @@ export interface KeptCopiesParts extends HostParts<'records' | 'mesh' | 'slices'
   readonly nameOf: (host: HostId) => string
   readonly isConnected: (host: HostId) => boolean
   readonly refusesMachinesOf: (violin: ViolinView) => boolean
-  /** Returns whether a machine runs or boots on this host. */
-  readonly isAlive: (violin: ViolinId, entity: string) => boolean
+  /** Returns whether a machine runs on this host. */
+  readonly runsHere: (violin: ViolinId, entity: string) => boolean
   /** Returns the claim under which this host runs an entity or will start it; 0: none. */
   readonly claimOf: (violin: ViolinId, entity: string) => number
   /** Throws ViolinError unless so many further bytes of a VIOLIN fit on the disk. */
@@ -60,7 +66,7 @@ export interface KeptCopiesParts extends HostParts<'records' | 'mesh' | 'slices'
 
 export class KeptCopies {
   readonly #parts: KeptCopiesParts
-  /** Its subjects are the groups, as `VIOLIN FIRST-MACHINE`. */
+  /** Its subjects are the groups, each with the host that runs it. */
   readonly #loop = new ReconcileLoop<string>(() => this.#check())
   /** Fetches of one copy run one after the other. */
   readonly #fetches = new SerialQueue<string>()
@@ -84,7 +90,7 @@ export class KeptCopies {
   warningOf(violin: ViolinId, machine: string): string {
     if (this.#loop.failedSubjects.length === 0) return ''
     const group = failoverGroupOf(this.#parts.records.view.violins.get(violin)?.spec, machine)
-    const failure = this.#loop.failureOf(subjectOf(violin, group))
+    const failure = this.#loop.failureOf(subjectOf(violin, group, this.#parts.self))
     return failure === null ? '' : `its files are not copied: ${failure}`
   }
 
@@ -119,30 +125,44 @@ export class KeptCopies {
   }
 
   #check(): void {
-    const { self, records, eventLog, refusesMachinesOf } = this.#parts
+    const { self, records, refusesMachinesOf } = this.#parts
     this.#prune()
+    const subjects = new Set<string>()
     for (const violin of records.view.violins.values())
       for (const group of failoverGroups(violin.spec)) {
-        const subject = subjectOf(violin.id, group)
-        if (!listsHost(group, self) || refusesMachinesOf(violin) || !this.#loop.isDue(subject)) continue
-        const update = this.#nextStep(violin, group)
-        if (update === null) continue
-        void this.#run(subject, update, (message) => {
-          const names = group.map(({ name }) => name).join(', ')
-          eventLog.add('snapshot-failed', violin, `the files of ${names} could not be copied: ${message}`)
-        })
+        const source = listsHost(group, self) && !refusesMachinesOf(violin) && this.#sourceOf(violin, group)
+        if (!source) continue
+        const subject = subjectOf(violin.id, group, source.host)
+        subjects.add(subject)
+        if (this.#loop.isDue(subject)) void this.#update(subject, violin, group, source)
       }
+    for (const subject of this.#loop.failedSubjects) if (!subjects.has(subject)) this.#loop.succeeded(subject)
   }
 
-  async #run(subject: string, step: () => Promise<void>, report: (failure: string) => void): Promise<void> {
+  /** Returns the host that runs a machine of a group; undefined: no connected host does. */
+  #sourceOf({ id, runs }: ViolinView, group: Group): Source | undefined {
+    const { self, runsHere, isConnected } = this.#parts
+    for (const machine of group) {
+      const root = { violin: id, entity: machine.name, since: machine.keptSince ?? 0 }
+      if (runsHere(id, machine.name)) return { host: self, root }
+      const host = startedOn(machine, runs)
+      if (host !== undefined && host !== self && isConnected(host)) return { host, root }
+    }
+    return undefined
+  }
+
+  async #update(subject: string, violin: ViolinView, group: Group, source: Source): Promise<void> {
+    const { self, eventLog, nameOf } = this.#parts
     using _turn = await this.#loop.turn(subject)
     try {
-      await step()
+      await (source.host === self ? this.#takeIfDue(violin, group, source.root) : this.#fetchFrom(source))
       this.#loop.succeeded(subject)
     } catch (error: unknown) {
       const { code, message } = errorData(error)
       if (code !== 'not-running-here') {
-        if (this.#loop.failureOf(subject) !== message) report(message)
+        const names = group.map(({ name }) => name).join(', ')
+        const text = `the files of ${names} could not be copied from ${nameOf(source.host)}: ${message}`
+        if (this.#loop.failureOf(subject) !== message) eventLog.add('snapshot-failed', violin, text)
         this.#loop.setFailure(subject, message)
         this.#loop.retryLater(subject, retryMs)
       }
@@ -151,29 +171,13 @@ export class KeptCopies {
     await sleep(checkMs, undefined, { ref: false })
   }
 
-  /** Returns how this host gets the next copy of a group; null: it needs none now. */
-  #nextStep(violin: ViolinView, group: Group): (() => Promise<void>) | null {
-    const { self, store, isAlive, isConnected } = this.#parts
-    const running = group.find(({ name }) => isAlive(violin.id, name))
-    if (running !== undefined) {
-      const files = keptOfAll(group).filter((kept) => store.has(idOf(violin.id, kept)))
-      const last = files[0] && this.#ownNewest(idOf(violin.id, files[0]))
-      const isDue = isCopyDue(group, files, last?.host === self ? last : undefined, Date.now())
-      return isDue && files.length > 0 ? () => this.#take(violin, group, files) : null
-    }
-    for (const machine of group) {
-      const keeper = startedOn(machine, violin.runs)
-      if (keeper === undefined || keeper === self || !isConnected(keeper)) continue
-      const id = { violin: violin.id, entity: machine.name, since: machine.keptSince ?? 0 }
-      return () => this.#fetchFrom(keeper, id)
-    }
-    return null
-  }
-
-  async #take(violin: ViolinView, group: Group, files: readonly Kept[]): Promise<void> {
+  async #takeIfDue(violin: ViolinView, group: Group, root: KeptId): Promise<void> {
     const { self, slices, store, nameOf, claimOf } = this.#parts
     const slice = slices.get(violin.id)
-    if (slice === null) return
+    const files = keptOfAll(group).filter((kept) => store.has(idOf(violin.id, kept)))
+    const last = this.#ownNewest(root)
+    const isDue = isCopyDue(group, files, last?.host === self ? last : undefined, Date.now())
+    if (slice === null || !store.has(root) || !isDue) return
     if (isPreviousSlice(slice))
       throw new Error(sentenceOf(renewalNeeded(violin.name, nameOf(self), lacksKeptCopies)))
     const machines = group.map(({ name }) => name)
@@ -189,10 +193,12 @@ export class KeptCopies {
     }))
   }
 
-  async #fetchFrom(keeper: HostId, id: KeptId): Promise<void> {
-    const copy = await newestProtocol.ask(this.#parts.mesh, keeper, id, AbortSignal.timeout(openTimeoutMs))
+  async #fetchFrom({ host, root }: Source): Promise<void> {
+    const signal = AbortSignal.timeout(openTimeoutMs)
+    // Other events report a host that does not answer.
+    const copy = await newestProtocol.ask(this.#parts.mesh, host, root, signal).catch(() => null)
     // Right after a move, that host has only the copy of an earlier one.
-    if (copy?.host === keeper) await this.fetch(id.violin, copy, keeper)
+    if (copy?.host === host) await this.fetch(root.violin, copy, host)
   }
 
   async #add(violin: ViolinId, id: string, write: (data: string) => Promise<KeptCopy>): Promise<void> {
@@ -239,6 +245,6 @@ function listsHost(machines: Group, host: HostId): boolean {
   return machines.every(({ hosts }) => hosts.includes(host))
 }
 
-function subjectOf(violin: ViolinId, [first]: Group): string {
-  return `${violin} ${first?.name}`
+function subjectOf(violin: ViolinId, [first]: Group, source: HostId): string {
+  return `${violin} ${first?.name} ${source}`
 }

@@ -104,6 +104,8 @@ for (const driver of testedDrivers)
       await east.killAll()
       await hostAfter(name, east)
       await write('after')
+      const [{ warnings = [] } = {}] = (await show(home, name)).entities
+      assert.match(warnings.join(), /^it started with the files that it had on east at \S+Z$/)
       await project.down()
       await east.startDaemon()
       await lab.waitUntilConverged()

@@ -371,3 +371,10 @@ test('copies of an overlay get no spare that runs the previous release', () => {
     assert.deepEqual(listOf(words), all)
   assert.deepEqual(listOf(copied, hosts.with(0, host('A', { isPrevious: true }))), all)
 })
+
+test('a host of the previous release is no spare for kept files with `snapshot:`', () => {
+  const hosts = [host('A'), host('B', { load: 1, lacksMounts: true }), host('C', { load: 2 })]
+  const machine = namespace('m', ['a'], { keep: true, snapshotSeconds: 10 })
+  const { entities } = placeEntities(topology(lans, [machine]), hosts, null, rank)
+  assert.deepEqual(entities.get('m')?.hosts, ['A', 'C'].map(id))
+})
