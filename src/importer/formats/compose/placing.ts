@@ -27,28 +27,20 @@ export class Placing {
     return withValue(extension[word]) ?? withValue(this.#project.extension.defaults?.entries[word])
   }
 
-  /** Such a service asks for other hosts. */
+  /** Such a service asks for other hosts. A `snapshot:` under `defaults:` does not apply to named volumes. */
   failsOver(service: Service): boolean {
-    return (
-      this.written(service, 'restart')?.text === 'failover' || this.written(service, 'snapshot') !== undefined
-    )
+    if (this.written(service, 'restart')?.text === 'failover' || hasOwnSnapshot(service)) return true
+    return this.written(service, 'snapshot') !== undefined && !hasNamedVolume(service)
   }
 
   keeps(service: Service, machine: string): boolean {
     const written = this.written(service, 'keep')
     if (written !== undefined) return written.text !== 'false'
-    if (this.failsOver(service)) return this.#keepsDespiteFailover(service)
+    if (this.failsOver(service)) return hasOwnSnapshot(service) && hasNamedVolume(service)
     // A volume must not be in memory, so its host reports what it lacks.
     if (service.mounts.some(({ kind }) => kind === 'volume')) return true
     const driver = String(contentOf(this.driverOf(service, machine)))
     return this.#options.canKeep?.(machine, driver, this.hostOf(service)) ?? true
-  }
-
-  /** A named volume has its own life. It fails over only with the service's own `snapshot:`. */
-  #keepsDespiteFailover(service: Service): boolean {
-    const hasNamedVolume = service.mounts.some((mount) => mount.kind === 'volume' && mount.name !== null)
-    const hasOwnSnapshot = withValue(service.extension.snapshot) !== undefined
-    return hasNamedVolume && (hasOwnSnapshot || this.written(service, 'restart')?.text !== 'failover')
   }
 
   /** Returns undefined if placement chooses the host. */
@@ -65,6 +57,14 @@ export class Placing {
       this.#options.driverOf(machine, this.hostOf(service))
     )
   }
+}
+
+function hasOwnSnapshot({ extension }: Service): boolean {
+  return withValue(extension.snapshot) !== undefined
+}
+
+function hasNamedVolume({ mounts }: Service): boolean {
+  return mounts.some((mount) => mount.kind === 'volume' && mount.name !== null)
 }
 
 /** Returns a keyword unless it has no value. */
