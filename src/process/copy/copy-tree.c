@@ -2,13 +2,17 @@
  * Copies a folder or a disk with all its attributes. The same program runs in jails of a host and in virtual machines.
  *
  *     copy-tree send TREE [SKIPPED...]      Writes a round for each byte of its input. `l` requests the last one.
+ *     copy-tree changes TREE STARTED SETTLED [SKIPPED...]
+ *                                           As `send`, with only the files that changed since the file STARTED did. Answers
+ *                                           the byte `?` with `y` if a file changed after SETTLED, and otherwise with `n`.
  *     copy-tree receive TREE [SKIPPED...]   Makes TREE equal to its input, and deletes all else there. Prints a line
  *                                           after each round but the last, and then compares the hashes of both trees.
  *     copy-tree create TREE                 As `receive` for a new folder. Compares no hash.
  *     copy-tree unpack TREE                 As `create`, without attributes and devices that it may not create.
  *
  * The TREE `/` is the root file system without its mounts. With `--in /proc/PID` first, TREE is in that process's jail;
- * a relative one is still in the working directory, which is a folder of that jail.
+ * a relative one is still in the working directory, which is a folder of that jail. With `--in -`, descriptor 3 is the
+ * mount namespace of a jail, whose processes may have ended.
  * `npm run native` compiles this as a library with an entry point. It needs no other, so the kernel can start it.
  */
 #include "../system-calls.h"
@@ -18,6 +22,8 @@
 #include "hash.h"
 #include "stream.h"
 
+#include "changes.h"
+
 #include "send.h"
 
 #include "receive.h"
@@ -25,13 +31,22 @@
 /* Of the sources, so that a test notices a program that was compiled from others. */
 const char source_hash[] = SOURCE_HASH;
 
+/* Returns the descriptor of a namespace of a process. */
+static int open_namespace(const char *process_path, const char *name)
+{
+    int process = check(sys(openat, AT_FDCWD, process_path, O_DIRECTORY), "find the machine");
+    int namespace = sys(openat, process, name, O_RDONLY);
+    sys(close, process);
+    return namespace;
+}
+
 /* Stays outside of the jail's PID namespace, where the guest cannot reach this process, and a freeze does not stop it. */
 static void enter_jail(const char *path, bool keeps_folder)
 {
-    int process = check(sys(openat, AT_FDCWD, path, O_DIRECTORY), "find the machine");
-    int users = sys(openat, process, "ns/user", O_RDONLY), mounts = sys(openat, process, "ns/mnt", O_RDONLY);
+    bool is_inherited = compare(path, "-") == 0;
+    int mounts = is_inherited ? 3 : open_namespace(path, "ns/mnt");
+    int users = is_inherited ? sys(ioctl, mounts, NS_GET_USERNS) : open_namespace(path, "ns/user");
     int folder = check(sys(openat, AT_FDCWD, ".", O_PATH), "open a folder");
-    sys(close, process);
     check(sys(setns, users, CLONE_NEWUSER), "enter the machine");
     check(sys(setns, mounts, CLONE_NEWNS), "enter the machine");
     if (keeps_folder)
@@ -69,15 +84,18 @@ __attribute__((used)) static void run(long *stack)
         arguments += 2;
     }
     const char *verb = end - arguments < 2 ? "" : arguments[0];
-    is_sender = compare(verb, "send") == 0;
+    sends_only_changes = compare(verb, "changes") == 0 && end - arguments >= 4;
+    is_sender = sends_only_changes || compare(verb, "send") == 0;
     is_lenient = compare(verb, "unpack") == 0;
     is_new = is_lenient || compare(verb, "create") == 0;
     if (!is_sender && !is_new && compare(verb, "receive") != 0)
-        fail("usage: copy-tree send|receive|create|unpack TREE [SKIPPED...]");
+        fail("usage: copy-tree send|changes|receive|create|unpack TREE [SKIPPED...]");
     if (is_new)
         check(sys(mkdirat, AT_FDCWD, arguments[1], 0700), "create the folder, which must be new");
     root.name = compare(arguments[1], "/") == 0 ? bare_root() : arguments[1];
-    skipped_paths = arguments + 2;
+    if (sends_only_changes)
+        read_marks(arguments[2], arguments[3]);
+    skipped_paths = arguments + (sends_only_changes ? 4 : 2);
     prepare_process();
     int parent = check(sys(openat, AT_FDCWD, ".", O_PATH), "open a folder");
     if (is_sender)

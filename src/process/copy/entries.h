@@ -16,6 +16,8 @@ struct entry {
     unsigned depth;
     /* It is neither copied nor changed. */
     bool is_skipped;
+    /* See find_changes(). */
+    bool is_unchanged;
     /* The data of a file, as sent in `round`. */
     struct block *blocks;
     u64 block_count, round;

@@ -45,6 +45,19 @@ export async function* copyTree(
   }
 }
 
+/** Returns whether a sender of `copy-tree changes` has found a reason for a copy. Throws ViolinError. */
+export async function hasChanges(sender: TreeSender): Promise<boolean> {
+  sender.write('?')
+  return Buffer.from(await nextChunk(sender)).toString() === 'y'
+}
+
+/** Throws ViolinError if the sender has ended. */
+export async function nextChunk({ output }: TreeSender): Promise<Uint8Array> {
+  const next = await output.next()
+  if (next.done === true) throw new ViolinError('refused', 'their copy is incomplete', 'it is retried')
+  return next.value
+}
+
 /** Returns the frames of one round, up to the empty one (stream.h). */
 async function* round(sender: TreeSender, command: 'a' | 'l'): AsyncGenerator<Uint8Array> {
   sender.write(command)
@@ -52,9 +65,7 @@ async function* round(sender: TreeSender, command: 'a' | 'l'): AsyncGenerator<Ui
   let filled = 0
   let at = 0
   for (;;) {
-    const next = await sender.output.next()
-    if (next.done === true) throw new ViolinError('refused', 'their copy is incomplete', 'it is retried')
-    const chunk = next.value
+    const chunk = await nextChunk(sender)
     yield chunk
     while (at < chunk.length) {
       length[filled++] = chunk[at++] as number

@@ -175,7 +175,7 @@ static void send_folder(struct entry *folder, int fd, int parent)
     list_folder(folder, fd);
     change_folder(fd);
     for (struct entry *child = folder->children; child; child = child->next)
-        if (!child->is_skipped)
+        if (!child->is_skipped && !child->is_unchanged)
             send_entry(child, fd);
     put_hashed(end_of_folder);
     change_folder(parent);
@@ -237,6 +237,11 @@ static void send_rounds(struct entry *root, int parent)
     while (!is_last) {
         char command = 0;
         read_input(&command, 1);
+        long changed_at = sends_only_changes ? find_changes(root, parent) : 0;
+        if (command == '?') {
+            check(sys(write, 1, changed_at > settled ? "y" : "n", 1), "send");
+            continue;
+        }
         is_last = command == 'l';
         u64 hash = walk_tree(root, parent);
         put_number(is_last);

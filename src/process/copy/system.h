@@ -4,6 +4,7 @@
 #include <linux/inotify.h>
 #include <linux/limits.h>
 #include <linux/mman.h>
+#include <linux/nsfs.h>
 #include <linux/resource.h>
 #include <linux/sched.h>
 #include <linux/time.h>

@@ -12,7 +12,7 @@ import { test, type TestContext } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import * as fc from 'fast-check'
 import { copyTreePath, receiveTree, senderOf } from '#process/copy/program.ts'
-import { copyTree } from '#process/copy/rounds.ts'
+import { atRest, copyTree, hasChanges } from '#process/copy/rounds.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { fileNeeds, forMachines, needs, program } from '../../support/abilities.ts'
 
@@ -38,7 +38,14 @@ function workplace(t: TestContext, parent = tmpdir()) {
     shell(`find ${name} -printf '%P %M %n %T@ %l\\n' | sort`),
     hash('sha256', shell(`tar --sparse --sort=name -cf - -C ${name} .`))
   ]
-  return { cwd, shell, send, receive, assertEqual: () => assert.deepEqual(describe('to'), describe('from')) }
+  return {
+    cwd,
+    shell,
+    start,
+    send,
+    receive,
+    assertEqual: () => assert.deepEqual(describe('to'), describe('from'))
+  }
 }
 
 const path = fc.constantFrom('a', 'b', 'c', 'a/a', 'a/b', 'b/a', "$'x\\n\\xff'")
@@ -147,5 +154,30 @@ test('a damaged copy neither crashes the receiver nor writes beside its tree', a
       assertHarmless(Buffer.from(copy.with(at, byte)))
     ),
     { numRuns: 200 }
+  )
+})
+
+test('`changes` sends the files since the first mark, if one has changed since the second', async (t) => {
+  const { shell, start, receive } = workplace(t)
+  // The times of files advance only with each tick of the kernel.
+  const later = (script: string): string => shell(`sleep 0.02; ${script}`)
+  const sender = (mark = 'settled') => senderOf(start('changes', 'from', 'started', mark, '/run'))
+  const sent = async (from: ReturnType<typeof sender>): Promise<string> => {
+    await receive(await buffer(copyTree(from, atRest)))
+    return shell("find to -mindepth 1 -printf '%P\\n' | sort | xargs").trim()
+  }
+  shell('mkdir -p from/{etc,run,usr,var}; touch from/etc/{same,moved} from/usr/same')
+  later('touch started from/var/of-start')
+  later('touch settled')
+  later('cd from; touch run/secret etc/gone; rm etc/gone; mkdir empty; mkfifo pipe')
+  const first = sender()
+  t.after(() => first.close())
+  assert.equal(await hasChanges(first), false)
+  later('cd from; mv etc/moved etc/new; ln -s same etc/link; touch -d 2001-01-01 old')
+  assert.equal(await hasChanges(first), true)
+  assert.equal(await sent(first), 'etc etc/link etc/new old var var/of-start')
+  assert.equal(
+    await sent(sender('missing')),
+    'etc etc/link etc/new etc/same old usr usr/same var var/of-start'
   )
 })
