@@ -1860,9 +1860,9 @@ paths:
   /readTrash:
     post:
       operationId: readTrash
-      summary: Returns a shared folder or replaced edits as a tar archive, in pieces of base64
-      description: Returns a shared folder or replaced edits as a tar archive, in pieces of base64. A guest controls
-        its content.
+      summary: Returns a shared folder, changed files or replaced edits as a tar archive, in pieces of base64
+      description: Returns a shared folder, changed files or replaced edits as a tar archive, in pieces of base64. A
+        guest controls its content.
       requestBody:
         required: true
         content:
@@ -4207,6 +4207,8 @@ paths:
                 reset:
                   type: boolean
                 trash:
+                  type: boolean
+                report:
                   type: boolean
                 timeoutMs:
                   type: integer
@@ -9949,6 +9951,7 @@ components:
           type: string
         kind:
           enum:
+            - changes
             - checkpoint
             - class
             - edits

@@ -274,7 +274,7 @@ class Violin:
         self._call("clock", entity, offset)
 
     def stop(self, entity: str) -> None:
-        """Stops a machine. Without ``keep`` it loses its files."""
+        """Stops a machine. Without ``keep`` its changed files go to the trash."""
         self._call("stop", entity)
 
     def start(self, entity: str) -> None:

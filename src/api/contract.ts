@@ -425,6 +425,8 @@ export interface Service extends ClassService, DeviceService, TrashService, Volu
     readonly reset?: boolean
     /** False: deletes the files at once, instead of moving them to the trash. */
     readonly trash?: boolean
+    /** False: neither waits for the files that go to the trash, nor reports them. */
+    readonly report?: boolean
     readonly timeoutMs: number
   }): Promise<{
     readonly version: number

@@ -449,6 +449,7 @@ const requestFields = {
     filesOf: topology.exactOptional(),
     reset: z.boolean().exactOptional(),
     trash: z.boolean().exactOptional(),
+    report: z.boolean().exactOptional(),
     timeoutMs
   },
   machineFault: {

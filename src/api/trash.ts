@@ -5,7 +5,7 @@ export interface TrashRow {
   readonly id: string
   readonly host: string
   readonly violin: string
-  readonly kind: 'kept' | 'volume' | 'shared' | 'checkpoint' | 'edits' | 'class'
+  readonly kind: 'kept' | 'changes' | 'volume' | 'shared' | 'checkpoint' | 'edits' | 'class'
   /** The machine, the volume, the path of the shared folder, the checkpoint, or the class. */
   readonly name: string
   readonly bytes: number
@@ -38,6 +38,6 @@ export interface TrashService {
     readonly name?: string
     readonly timeoutMs: number
   }): AsyncIterable<Progress>
-  /** Returns a shared folder or replaced edits as a tar archive, in pieces of base64. A guest controls its content. */
+  /** Returns a shared folder, changed files or replaced edits as a tar archive, in pieces of base64. A guest controls its content. */
   readTrash(request: { readonly id: string }): AsyncIterable<{ readonly data: string }>
 }

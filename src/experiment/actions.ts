@@ -98,8 +98,9 @@ async function runAction(
       return succeeded
     }
     case 'power':
+      // A wait for the trash would delay the next steps.
       for (const on of action.turns)
-        await lifecycle[on ? 'start' : 'stop']({ violin, entity: action.entity, timeoutMs })
+        await lifecycle[on ? 'start' : 'stop']({ violin, entity: action.entity, report: false, timeoutMs })
       return succeeded
     case 'path-fault':
       await service.pathFault({ violin, fault: action.fault, timeoutMs })

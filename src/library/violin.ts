@@ -191,7 +191,7 @@ export class Violin implements AsyncDisposable {
     await this.#machineFault(entity, { action: 'clock', offsetS: parseClockOffset(offset) })
   }
 
-  /** Stops an entity. Without `keep:` it loses its files. */
+  /** Stops an entity. Without `keep:` its changed files go to the trash. */
   async stop(entity: string, { timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
     await this.#lifecycle.stop({ violin: this.#id, entity, timeoutMs })
   }

@@ -253,8 +253,10 @@ export interface SliceMethods {
   hold: [{ readonly id: string; readonly step: HoldStep }, { readonly isDone: boolean }]
   /** Continues a machine whose move has failed, if it still has this freeze. */
   thaw: [{ readonly entity: string; readonly freeze: string }, Record<string, never>]
-  /** Shuts down all entities, then the slice. */
-  stop: [Record<string, never>, Record<string, never>]
+  /** Replies when the changed files of the machines that are ending have been saved. Release 0.6.0 lacks this request. */
+  awaitRoots: [Record<string, never>, Record<string, never>]
+  /** Shuts down all entities, then the slice. Saves the changed files of machines without `keep:` only with `savesRoots`. */
+  stop: [{ readonly savesRoots?: boolean }, Record<string, never>]
   session: [SliceSessionRequest | CopyRequest | PauseRequest, Record<string, never>]
 }
 

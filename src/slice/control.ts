@@ -193,6 +193,7 @@ const methods: ReadonlySet<string> = new Set<Method>([
   'tapReady',
   'tapRefused',
   'hold',
+  'awaitRoots',
   'stop',
   'session'
 ])

@@ -45,6 +45,7 @@ import { inheritedUsers } from '#process/ids/user-namespace.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { overlayWork } from './machines/netns/kept-root.ts'
 import { type KeptUsage, measureAtStart, watchUsage } from './kept-usage.ts'
+import { FormerRoots, type FormerRootsOptions } from './copies/former-roots.ts'
 import { filesAtStart, hasMovedHere } from './copies/incoming.ts'
 import { OutgoingCopies } from './copies/outgoing.ts'
 import { LogRing } from './logs/log-ring.ts'
@@ -90,12 +91,14 @@ export interface EntitiesOptions extends PortOptions {
   /** Returns whether the door of an entity can stay open without a daemon. */
   readonly hasLease: (entity: string) => boolean
   readonly onChange: (status: EntityStatus) => void
+  readonly onRootSaved: FormerRootsOptions['onSaved']
   readonly log: Log
 }
 
 export class Entities {
   readonly hold: Hold
   readonly copies: OutgoingCopies
+  readonly formerRoots: FormerRoots
   readonly #options: EntitiesOptions
   readonly #entries = new Map<string, EntityEntry>()
   readonly #ports: EntityPorts
@@ -105,6 +108,7 @@ export class Entities {
   #keptMiB = defaultKeptMiB
   #diskRule = defaultDiskRule
   #waitsForMirror = false
+  #savesRoots = true
   /**
    * Without a daemon, entities of the driver `tap` stop unless they have a lease: nothing else could close these
    * connections to the real network.
@@ -126,6 +130,11 @@ export class Entities {
       onFailure: (entry, run, reason) => this.#handleFailure(entry, run, reason)
     })
     this.#ports = new EntityPorts(options, this.hold)
+    this.formerRoots = new FormerRoots({
+      kept: options.kept,
+      limitMiB: () => this.#keptMiB,
+      onSaved: options.onRootSaved
+    })
     this.copies = new OutgoingCopies({
       hold: this.hold,
       entryOf: (name) => this.#entries.get(name),
@@ -302,7 +311,8 @@ export class Entities {
   }
 
   /** Stops all entities; resolves when none is left. */
-  async stop(): Promise<void> {
+  async stop(savesRoots: boolean = false): Promise<void> {
+    this.#savesRoots = savesRoots
     this.configure({ entities: [], names: [], version: this.#version })
     if (this.#entries.size === 0) return
     await new Promise<void>((resolve) => (this.#onEmpty = resolve))
@@ -662,7 +672,8 @@ export class Entities {
     run.freeze?.cancel()
     run.mirrorWait?.cancel()
     run.copy?.stream.destroy()
-    await run.machine.stop(run.freeze !== null)
+    if (this.#savesRoots) await this.formerRoots.stop(run, endsUnasked(entry, run))
+    else await run.machine.stop(run.freeze !== null)
     run.output.endLines()
     this.#ports.remove(run)
     entry.run = null
@@ -845,6 +856,11 @@ export class Entities {
       isUp: (port) => this.#ports.isUp.get(port) === true
     })
   }
+}
+
+/** Returns whether a machine ends because it has failed, or because another host has taken it over. */
+function endsUnasked({ hasFailed, desired, superseded }: EntityEntry, run: MachineRun): boolean {
+  return superseded !== null || (hasFailed && desired !== null && needsSameMachine(run.spec, desired))
 }
 
 function isWaiting(reason: string): boolean {

@@ -132,15 +132,15 @@ export class Slice {
   }
 
   /** Shuts down all entities, then everything else. */
-  stop(error: Error | null = null): Promise<void> {
-    this.#stopping ??= this.#stop(error)
+  stop(error: Error | null = null, savesRoots: boolean = false): Promise<void> {
+    this.#stopping ??= this.#stop(error, savesRoots)
     return this.#stopping
   }
 
-  async #stop(error: Error | null): Promise<void> {
+  async #stop(error: Error | null, savesRoots: boolean): Promise<void> {
     this.#trunks.close()
     this.#captures.end()
-    await this.#entities.stop()
+    await this.#entities.stop(savesRoots)
     await this.#forwarder.stop()
     await this.#veths.close()
     for (const { shared, own } of this.#sockets) {
@@ -230,7 +230,9 @@ export class Slice {
         if (this.#tapLeases.delete(entity)) this.#stopIfUnused()
       },
       hasLease: (entity) => this.#tapLeases.has(entity),
-      onChange: (entity) => this.#control.emit({ kind: 'entity', entity })
+      onChange: (entity) => this.#control.emit({ kind: 'entity', entity }),
+      onRootSaved: (entity, problem) =>
+        this.#control.emit({ kind: 'former-root', entity, ...(problem !== undefined && { problem }) })
     })
   }
 
@@ -289,9 +291,10 @@ export class Slice {
         this.#entities.copies.thaw(entity, freeze)
         return none
       },
-      stop: () => {
+      awaitRoots: () => this.#entities.formerRoots.settled().then(() => none),
+      stop: ({ savesRoots }) => {
         // Stop only after the reply was sent, because stopping closes the connection.
-        setImmediate(() => void this.stop())
+        setImmediate(() => void this.stop(null, savesRoots))
         return none
       },
       session: (request) => this.#openSession(request)

@@ -283,6 +283,8 @@ export const sliceEvent = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('switch'), status: switchStatus }),
   // `direct`: no third host and no daemon forwards the datagrams.
   z.object({ kind: z.literal('trunk'), peer: hostId, up: z.boolean(), direct: z.boolean() }),
+  // The changed files of a machine that ends are among the kept files (copies/former-roots.ts), or lost because of `problem`.
+  z.object({ kind: z.literal('former-root'), entity: word, problem: text.exactOptional() }),
   // The slice needs a new session with a peer.
   z.object({ kind: z.literal('trunk-wanted'), peer: hostId }),
   // A datagram from the daemon of a peer.

@@ -35,6 +35,7 @@ function slice(moved: string | null = null) {
     moved,
     kept: folder,
     logs: null,
+    onRootSaved: unused,
     binds: join(folder, 'binds'),
     contents: '',
     shared: new SharedFolders(folder),

@@ -90,7 +90,7 @@ async function switchViolin(
     )
   if (action !== 'start')
     await confirm(
-      `stop all ${entities.length} machines of ${show.name}? Without \`keep:\` they lose their files.`,
+      `stop all ${entities.length} machines of ${show.name}? Without \`keep:\` their changed files go to the trash.`,
       yes
     )
   const entity = entities.length === 1 ? (entities[0] as string) : entities

@@ -42,7 +42,7 @@ const restore = defineCommand({
   docs: {
     brief: 'Bring an item back',
     fullDescription:
-      'Kept files return to their machine, or to NAME/MACHINE. It restarts, and its present files go to the trash. A volume replaces the mounted one of its name, or NAME/VOLUME. A checkpoint returns to its VIOLIN, or to NAME/CHECKPOINT. Results return to their class, or to a new CLASS. A shared folder or replaced edits are copied to a new folder, by default ./ID.'
+      'Kept files return to their machine, or to NAME/MACHINE. It restarts, and its present files go to the trash. A volume replaces the mounted one of its name, or NAME/VOLUME. A checkpoint returns to its VIOLIN, or to NAME/CHECKPOINT. Results return to their class, or to a new CLASS. A shared folder, the changed files of a machine without `keep:`, or replaced edits are copied to a new folder, by default ./ID.'
   },
   flags: { timeout: durationFlag('Longest time to wait for the machine', '10m'), ...jsonFlag },
   positional: [
@@ -53,7 +53,7 @@ const restore = defineCommand({
     const kind = (await this.service.trash({ which: id })).items.find((item) => item.id === id)?.kind
     const [violin, name] = target?.split(/\/(.*)/) ?? []
     const steps =
-      kind === 'shared' || kind === 'edits'
+      kind === 'shared' || kind === 'changes' || kind === 'edits'
         ? copyOut(this, id, target ?? id)
         : this.service.restoreTrash({
             id,

@@ -1,9 +1,20 @@
 /** Decisions about the copies of a machine's files (process/copy/rounds.ts). */
+import {
+  frrPath,
+  hasOwnHostsFile,
+  hostsPath,
+  livePaths,
+  settledPath,
+  startedPath
+} from '../routing/config-paths.ts'
+import type { MachineSpec } from '../run/machine-change.ts'
 import { driverTraits, isNamespace } from '../spec/drivers.ts'
 import type { SpecEntity } from '../spec/spec.ts'
 
 /** After a round of this length, so little has changed that the machine is frozen. */
 const shortRoundMs = 150
+/** FRR writes these in every router. */
+const frrStatePaths = ['/var/tmp/frr', '/var/lib/frr', '/root/.history_frr']
 /** A copy can be this many times as large as its tree, because each round repeats what has changed. */
 export const maxCopyFactor = 3
 
@@ -11,6 +22,24 @@ export const maxCopyFactor = 3
 export function copiesAheadAgain(roundsMs: readonly number[]): boolean {
   const [last = Infinity, before = Infinity] = roundsMs.toReversed()
   return last > shortRoundMs && last <= before / 2
+}
+
+/**
+ * Returns the arguments of `copy-tree changes` after its tree. They skip the files that a host updates while the machine runs,
+ * except FRR's configuration, to which users save their work.
+ */
+export function changesArguments({
+  files,
+  generated = []
+}: Pick<MachineSpec, 'files' | 'generated'>): string[] {
+  const updated = livePaths.filter((path) => path !== frrPath && generated.includes(path))
+  return [
+    startedPath,
+    settledPath,
+    ...frrStatePaths,
+    ...updated,
+    ...(hasOwnHostsFile({ files }) ? [] : [hostsPath])
+  ]
 }
 
 /** Returns whether hosts keep copies of a root in memory. `stop` discards them, but a wait because of `after:` does not. */

@@ -11,7 +11,7 @@ import {
   withTaken
 } from './disk-shares.ts'
 import { reservedDiskMiB } from './kept-files.ts'
-import type { TrashItem } from './trash.ts'
+import { isScratchRoot, type TrashItem } from './trash.ts'
 
 /** Free space beyond the reserve that the trash leaves for growing machines: a share of the disk, with an upper limit. */
 const headroom = { share: 0.05, maxMiB: 2_048 } as const
@@ -100,7 +100,7 @@ function nextForSpace<T extends SizedItem>(
 }
 
 function byScratch(a: SizedItem, b: SizedItem): number {
-  return Number(b.isScratch === true) - Number(a.isScratch === true)
+  return Number(isScratchRoot(b)) - Number(isScratchRoot(a))
 }
 
 function smallestItems<T extends SizedItem>(items: readonly T[], maxBytes: number): Set<T> {

@@ -11,7 +11,7 @@ import { keptBindsOf } from './kept-binds.ts'
 
 const trashMs = 7 * 86_400_000
 export const trashDays: number = trashMs / 86_400_000
-/** The trash keeps this many former roots of a machine with `keep: until-change`. */
+/** The trash keeps this many former roots of a machine without `keep:`, or with `keep: until-change`. */
 const scratchRoots = 3
 /** Part of each warning of files that the trash cannot keep. */
 export const evictionNotice = 'will be deleted for good'
@@ -36,6 +36,8 @@ export interface FilesFormat {
 /** `name` is that of the machine, the volume, the checkpoint or the class, or the path of the shared folder. */
 export type TrashContent = { readonly name: string } & (
   | { readonly kind: 'shared' | 'edits' | 'class' }
+  /** The changed files of a machine without `keep:`. `isAutomatic`: no command has ended the machine. */
+  | { readonly kind: 'changes'; readonly isAutomatic?: true }
   /** Without `format`, the daemon restarted between the change of the record and the removal. `isScratch`: of `keep: until-change`. */
   | {
       readonly kind: 'kept'
@@ -74,6 +76,8 @@ export type TrashItem = TrashContent & {
   readonly bytes: number
   /** Only in the report of a change: its host has already deleted it for space. */
   readonly isDeleted?: true
+  /** Why it never reached the trash; absent: it did, or the disk is too full. */
+  readonly problem?: string
 }
 
 export function describeItem({
@@ -83,6 +87,7 @@ export function describeItem({
 }: Pick<TrashItem, 'kind' | 'name'> & { readonly violin: Pick<TrashOrigin, 'name'> }): string {
   return {
     kept: `the kept files of ${violin.name}/${name}`,
+    changes: `the changed files of ${violin.name}/${name}`,
     volume: `the volume ${violin.name}/${name}`,
     class: `the results of the class ${name}`,
     edits: `the replaced edits of ${violin.name}/${name}`,
@@ -95,11 +100,22 @@ export function expiryOf({ at }: TrashItem): number {
   return at + trashMs
 }
 
-/** Returns the scratch roots that a newer one displaces. `items`: oldest first. */
+export function isScratchRoot({
+  kind,
+  isScratch
+}: Pick<TrashItem, 'kind'> & { readonly isScratch?: true }): boolean {
+  return kind === 'changes' || isScratch === true
+}
+
+/** Returns the scratch roots that newer ones displace. An automatic restart displaces none that a command made. `items`: oldest first. */
 export function surplusRoots(items: readonly TrashItem[]): TrashItem[] {
-  const roots = items.filter((item) => item.kind === 'kept' && item.isScratch)
+  const isAutomatic = (item: TrashItem): boolean => item.kind === 'changes' && item.isAutomatic === true
+  const roots = items.filter(isScratchRoot)
   const byMachine = Map.groupBy(roots, ({ violin, name }) => `${violin.owner} ${violin.name} ${name}`)
-  return [...byMachine.values()].flatMap((ofMachine) => ofMachine.slice(0, -scratchRoots))
+  return [...byMachine.values()].flatMap((ofMachine) => [
+    ...ofMachine.filter((item) => !isAutomatic(item)).slice(0, -scratchRoots),
+    ...ofMachine.slice(0, -scratchRoots).filter(isAutomatic)
+  ])
 }
 
 /** Returns whether a member owns a VIOLIN. Without the record, its last known owners count. */

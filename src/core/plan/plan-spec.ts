@@ -2,6 +2,7 @@
 import { withBoundAccess } from '../access/bind.ts'
 import { withBoundDns } from '../names/bind.ts'
 import { ascii, hex } from '../base/derive.ts'
+import { findByName } from '../base/find-by-name.ts'
 import type { Crypto, HostId } from '../base/ids.ts'
 import { carriedFrom, withCarriedFiles } from '../files/carried-files.ts'
 import { withContainerUsers } from '../layout/container-users.ts'
@@ -17,11 +18,12 @@ import { placeWhole } from '../layout/placement/whole.ts'
 import { type Placement, resolveTopology } from '../layout/resolve.ts'
 import { type IdleVolumes, volumeHosts, withImageVolumes } from '../layout/volumes.ts'
 import type { RunsRecord } from '../records/record.ts'
-import type { ImageHash } from '../spec/image.ts'
+import { driverTraits } from '../spec/drivers.ts'
+import { diskImageFormat, type ImageHash } from '../spec/image.ts'
 import type { Spec, SpecEntity, Topology } from '../spec/spec.ts'
 import { withFileSets } from '../spec/stored-files.ts'
 import { expectedRunner, withMoveSources, withoutOutdatedSpares } from '../run/claims.ts'
-import { type Change, type Keeper, planChanges, startedBy } from './plan.ts'
+import { type Change, type Keeper, planChanges, startedBy, withFormerRoots } from './plan.ts'
 
 export interface SpecRequest {
   readonly topology: Topology
@@ -80,11 +82,24 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
   const loaded = withBoundDns(withBoundAccess(carried, former), former)
   const isCarried = (before: SpecEntity, after: SpecEntity): boolean =>
     carriedFrom(before, after, runs) !== null
-  const changes = planChanges(former, loaded, placement, runnerOf, keeperOf, isCarried)
+  const changes = withFormerRoots(
+    planChanges(former, loaded, placement, runnerOf, keeperOf, isCarried),
+    (name) => savesRoot(request, name)
+  )
   // A machine that restarts anyway gets the current values.
   const started = startedBy(changes)
   const staying = inherited.filter(({ entity }) => !started.has(entity.name))
   if (staying.length < inherited.length) return planSpec({ ...request, inherited: staying }, crypto)
   const kept = new Map(inherited.map(({ entity, fileSets }) => [entity.name, fileSets]))
   return { placement, spec: withFileSets(loaded, request.fileSets, kept), loaded, changes, inherited }
+}
+
+/** Returns whether the host of a current machine can save its changed files. An unknown image may be a disk. */
+function savesRoot({ former, runs, hosts, needs }: SpecRequest, name: string): boolean {
+  const machine = findByName(former?.entities ?? [], name)
+  const runner = machine && expectedRunner(runs, machine)
+  const host = hosts.find(({ id }) => id === runner)
+  if (machine === undefined || !host?.available || host.isPrevious || host.isUnjailed) return false
+  if (!driverTraits[machine.driver].bootsDiskImages || machine.image.hash === null) return true
+  return (needs.get(machine.image.name)?.format ?? diskImageFormat) !== diskImageFormat
 }

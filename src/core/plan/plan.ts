@@ -123,6 +123,16 @@ export function withoutTrash(
   })
 }
 
+/** Corrects the changes of the machines without `keep:` whose hosts save their changed files. */
+export function withFormerRoots(changes: readonly Change[], isSaved: (machine: string) => boolean): Change[] {
+  const fate = 'its changed files go to the trash if that has room'
+  return changes.map((change) =>
+    change.why.includes(lossNotice) && isSaved(change.name)
+      ? { ...change, why: change.why.replace(lossNotice, fate) }
+      : change
+  )
+}
+
 /** Adds what a restart does to the files of a machine without `keep:`. `host` describes the host that runs it. */
 function withChangedFiles(
   change: Change,

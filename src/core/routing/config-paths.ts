@@ -47,6 +47,8 @@ export const livePaths: readonly string[] = [
 
 /** Marker file: newer files count as changed since the start of the machine. */
 export const startedPath = '/run/violin/started'
+/** Marker file: older files are those of the machine's own start. A machine that has started from a copy lacks it. */
+export const settledPath = '/run/violin/settled'
 /** Exists in a machine whose clock was stepped by a fault. It is older than each time to which the clock was set. */
 export const steppedPath = '/run/violin-clock-stepped'
 /** The last report of the watcher of the machine's program (core/status/program.ts). */

@@ -8,6 +8,7 @@ import { CheckpointStore } from './checkpoints/store.ts'
 import { DiskRules } from './disk-rules.ts'
 import { OwnerUsage } from './owner-usage.ts'
 import { FileLosses } from './file-losses.ts'
+import { FormerRoots } from './former-roots.ts'
 import { FrozenMachines, type FrozenMachinesParts } from './frozen-machines.ts'
 import { KeptCopies } from './kept-copies.ts'
 import { KeptCopyStore } from './kept-copy-store.ts'
@@ -68,6 +69,7 @@ export interface Files {
   readonly checkpoints: CheckpointStore
   readonly checkpointSteps: CheckpointSteps
   readonly replacedEdits: ReplacedEdits
+  readonly formerRoots: FormerRoots
   readonly diskRules: DiskRules
   readonly logs: StoredLogs
   readonly trash: Trash
@@ -114,7 +116,8 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const mayRun: FrozenMachinesParts['mayRun'] = (...machine) =>
     !hasStarted() || (claimOf(...machine) > 0 && !movedFiles.hasFailed(...machine))
   const frozenMachines = new FrozenMachines({ ...common, freezeOf, mayRun, restarts, renewals })
-  const stores = { ...kept, sharedFiles, replacedEdits: new ReplacedEdits(common) }
+  const formerRoots = new FormerRoots({ ...common, keptFolder })
+  const stores = { ...kept, formerRoots, sharedFiles, replacedEdits: new ReplacedEdits(common) }
   const trashForecast = new TrashForecast({
     ...common,
     keptFolder,

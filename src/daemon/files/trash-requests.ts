@@ -14,6 +14,7 @@ import { packDisk } from '#process/ext4.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import type { CheckpointStore } from './checkpoints/store.ts'
+import { type FormerRoots, packFormerRoot } from './former-roots.ts'
 import type { KeptFiles } from './kept-files.ts'
 import { openMachineStream, serveMachineStream, sessionOutput } from './machine-streams.ts'
 import type { ReplacedEdits } from './replaced-edits.ts'
@@ -59,6 +60,7 @@ export interface TrashRequestsParts {
   readonly sharedFiles: SharedFiles
   readonly checkpoints: CheckpointStore
   readonly replacedEdits: ReplacedEdits
+  readonly formerRoots: FormerRoots
   readonly nameOf: (host: HostId) => string
 }
 
@@ -86,7 +88,7 @@ export class TrashRequests {
     return protocol.ask(mesh, host, asked, signal)
   }
 
-  /** Returns a shared folder or replaced edits as a tar archive, which a guest controls. Throws ViolinError. */
+  /** Returns a shared folder, changed files or replaced edits as a tar archive, which a guest controls. Throws ViolinError. */
   async *read(host: HostId, id: string): AsyncGenerator<Uint8Array> {
     const { self, mesh } = this.#parts
     if (host === self) yield* this.#pack(id, self)
@@ -126,9 +128,9 @@ export class TrashRequests {
   }
 
   #settled(violin: ViolinId): Promise<unknown> {
-    const { keptFiles, sharedFiles, checkpoints, replacedEdits } = this.#parts
+    const { keptFiles, sharedFiles, checkpoints, replacedEdits, formerRoots } = this.#parts
     return Promise.allSettled(
-      [keptFiles, sharedFiles, checkpoints, replacedEdits].map((one) => one.settled(violin))
+      [keptFiles, sharedFiles, checkpoints, replacedEdits, formerRoots].map((one) => one.settled(violin))
     )
   }
 
@@ -149,6 +151,7 @@ export class TrashRequests {
       yield* createReadStream(join(entry.folder, entry.name)) as AsyncIterable<Buffer>
     else if (item.kind === 'shared' && lstatSync(join(entry.folder, entry.name)).isFile())
       yield* packDisk(entry.folder, entry.name)
+    else if (item.kind === 'changes') yield* packFormerRoot(entry)
     else if (item.kind === 'shared')
       yield* outputOf(entry.folder, ['tar', '-c', '-f', '-', '-C', entry.name, '.'])
     else throw wrongKindError(item)
@@ -166,9 +169,10 @@ export class TrashRequests {
     const items = [...deleted, ...trash.all()]
     if (host === self) return items
     // The previous release would reject the whole list.
-    const knowsVolumes = records.hasCapability(host, 'thisRelease')
+    const knowsAllKinds = records.hasCapability(host, 'thisRelease')
     return items.filter(
-      ({ kind, violin }) => ownsViolin(records.view, host, violin) && (kind !== 'volume' || knowsVolumes)
+      ({ kind, violin }) =>
+        ownsViolin(records.view, host, violin) && (knowsAllKinds || (kind !== 'volume' && kind !== 'changes'))
     )
   }
 }

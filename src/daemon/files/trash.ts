@@ -6,7 +6,7 @@
  *       files/content     the folder or file. `files` has the owner of the folder that it came from
  */
 import { randomBytes } from 'node:crypto'
-import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, readFileSync, type Stats } from 'node:fs'
 import { chown, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import * as z from 'zod'
@@ -78,6 +78,7 @@ const common = {
   at: time,
   bytes: count,
   isDeleted: z.literal(true).exactOptional(),
+  problem: text.exactOptional(),
   violin: trashOrigin
 }
 const format = z.object({
@@ -88,6 +89,7 @@ const format = z.object({
 })
 export const trashItem = z.union([
   z.object({ ...common, kind: z.enum(['shared', 'edits', 'class']) }),
+  z.object({ ...common, kind: z.literal('changes'), isAutomatic: z.literal(true).exactOptional() }),
   z.object({
     ...common,
     kind: z.literal('kept'),
@@ -215,7 +217,7 @@ export class Trash {
   async put(source: KeptEntry, violin: TrashOrigin, content: TrashContent): Promise<void> {
     const { bytes } = await measureGuestFiles(source.folder, source.name).catch(() => ({ bytes: 0 }))
     await this.makeRoom(0)
-    const item = { ...content, id: randomBytes(5).toString('hex'), violin, at: Date.now(), bytes }
+    const item = newItem(violin, content, bytes)
     const target = this.#entryOf(item.id)
     using _ = this.#beginChange(violin.id)
     try {
@@ -235,6 +237,13 @@ export class Trash {
     this.#items.set(item.id, item)
     this.#parts.eventLog.add('trashed', violin, `moved ${describeItem(item)} to the trash as ${item.id}`)
     this.#sweepSoon()
+  }
+
+  /** Reports files that could not be saved for the trash, as it reports a deleted item. */
+  noteLoss(violin: TrashOrigin, content: TrashContent, problem: string): void {
+    const item = { ...newItem(violin, content, 0), problem }
+    this.#noteEviction(item)
+    this.#logDeletion(item, problem)
   }
 
   /** Returns the files of an item, and protects them until the result is disposed. Throws ViolinError `refused`. */
@@ -363,8 +372,9 @@ export class Trash {
   async #erase(id: string): Promise<void> {
     this.#items.delete(id)
     await removeFile(join(this.folder, id, itemName))
-    // The removal of the whole folder reports a failure.
-    if (this.#hasContent(id)) await removeContent(this.#entryOf(id)).catch(() => undefined)
+    // The removal of the whole folder reports a failure. A file needs no jail, which would be slow for hundreds of items.
+    if (this.#statOf(id)?.isDirectory() === true)
+      await removeContent(this.#entryOf(id)).catch(() => undefined)
     await discardGuestFiles(join(this.folder, id))
   }
 
@@ -377,13 +387,21 @@ export class Trash {
   }
 
   #hasContent(id: string): boolean {
+    return this.#statOf(id) !== undefined
+  }
+
+  #statOf(id: string): Stats | undefined {
     const { folder, name } = this.#entryOf(id)
-    return lstatSync(join(folder, name), { throwIfNoEntry: false }) !== undefined
+    return lstatSync(join(folder, name), { throwIfNoEntry: false })
   }
 
   #entryOf(id: string): KeptEntry {
     return { folder: join(this.folder, id, 'files'), name: 'content' }
   }
+}
+
+function newItem(violin: TrashOrigin, content: TrashContent, bytes: number): TrashItem {
+  return { ...content, id: randomBytes(5).toString('hex'), violin, at: Date.now(), bytes }
 }
 
 function folderKindOf(item: TrashItem): KeptKind {

@@ -24,6 +24,7 @@ import type { Claims } from './claims.ts'
 import { SliceSpecs } from './slice-specs.ts'
 import type { CheckpointStore } from '../files/checkpoints/store.ts'
 import type { DiskRules } from '../files/disk-rules.ts'
+import type { FormerRoots } from '../files/former-roots.ts'
 import type { FrozenMachines } from '../files/frozen-machines.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import type { KeptId } from '../files/kept-store.ts'
@@ -67,6 +68,7 @@ interface ReconcilerParts extends HostParts<'host' | 'records' | 'slices' | 'eve
   readonly checkpoints: CheckpointStore
   readonly logs: StoredLogs
   readonly replacedEdits: ReplacedEdits
+  readonly formerRoots: FormerRoots
   readonly relays: () => boolean
 }
 
@@ -320,6 +322,7 @@ export class Reconciler {
   async start(): Promise<void> {
     await this.#parts.logs.prune()
     this.#started = true
+    void this.#parts.formerRoots.collectAll()
     await this.#publisher.publishAll()
   }
 
@@ -330,6 +333,7 @@ export class Reconciler {
     if (event.kind === 'status') this.#handleStatus(violin, event.status)
     else if (event.kind === 'entity') this.#handleEntity(violin, event.entity)
     else if (event.kind === 'switch') this.violins.updateSwitch(violin, event.status)
+    else if (event.kind === 'former-root') this.#parts.formerRoots.saved(violin, event.entity, event.problem)
     else if (event.kind === 'trunk') {
       this.#parts.claims.trunkChanged(violin, event.peer, event.up)
       this.reconcile()
@@ -398,6 +402,7 @@ export class Reconciler {
     this.startFailures.add(violin, { version, message, remedy: doctorRemedy })
     this.violins.delete(violin)
     this.#parts.claims.sliceEnded(violin)
+    void this.#parts.formerRoots.collect(violin)
     this.#closeUnusedDoors(violin, null)
     this.violins.changed(violin)
     this.#loop.retryLater(violin)
@@ -498,11 +503,18 @@ export class Reconciler {
     running.switches.clear()
   }
 
+  /** The trash gets the changed files of its machines, unless the VIOLIN is deleted or this host leaves. */
+  async #removeSlice(violin: ViolinId): Promise<void> {
+    const { slices, records, formerRoots } = this.#parts
+    await slices.remove(violin, !this.#leaving && records.view.violins.get(violin)?.spec != null)
+    await formerRoots.collect(violin)
+  }
+
   async #runStep(step: ReconcileStep): Promise<void> {
     const { violin } = step
     if (step.kind === 'stop') {
       this.#closeUnusedDoors(violin, null)
-      await this.#parts.slices.remove(violin)
+      await this.#removeSlice(violin)
       await this.#parts.doors.waitIdle(violin)
       await this.#parts.movedFiles.prune()
       await this.#parts.checkpoints.prune()
@@ -522,7 +534,7 @@ export class Reconciler {
     if (part.entities.length + part.lans.length === 0) {
       // Run no slice without entities and vSwitches. Otherwise, a blocked owner could make this host start a process
       // for each VIOLIN.
-      await this.#parts.slices.remove(violin)
+      await this.#removeSlice(violin)
       await this.#parts.logs.prune([violin])
       running.entities.clear()
       running.switches.clear()

@@ -9,6 +9,7 @@
  *       files/_volume-NAME.SINCE  for the slice: a volume, with a note like that of a root
  *       files/_shared-DIGEST    for the slice: a folder of `shared:` (files/shared-files.ts)
  *       files/_binds-DIGEST     for the slice: a machine's bind store (slice/machines/binds/store.ts)
+ *       files/_CAUSE-root-ENTITY-ID  from the slice: changed files on their way to the trash (files/former-roots.ts)
  */
 import {
   chownSync,

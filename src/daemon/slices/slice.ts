@@ -279,10 +279,10 @@ export class Slice {
   }
 
   /** Stops the slice, by force after a time limit, and removes its folder. Throws ViolinError if it does not end. */
-  async remove(): Promise<void> {
+  async remove(savesRoots: boolean = false): Promise<void> {
     this.#isEnding = true
     // A slice that no longer answers is killed below.
-    await this.#connection?.call('stop', {}).catch(() => undefined)
+    await this.#connection?.call('stop', { savesRoots }).catch(() => undefined)
     await waitForExit([this.#process], stopTimeoutMs)
     this.close()
     await Slice.removeLeftovers(this.#options)

@@ -128,12 +128,12 @@ export class Slices {
     })
   }
 
-  /** Stops a VIOLIN's slice with all its machines, by force after a time limit, and removes its folder. */
-  remove(violin: ViolinId): Promise<void> {
+  /** Stops a VIOLIN's slice with all its machines, by force after a time limit, and removes its folder. `savesRoots`: see the request `stop`. */
+  remove(violin: ViolinId, savesRoots: boolean = false): Promise<void> {
     return this.#queue.runFor(violin, async () => {
       const slice = this.#slices.get(violin)
       if (slice === undefined) await Slice.removeLeftovers(this.#sliceOptions(violin))
-      else await slice.remove()
+      else await slice.remove(savesRoots)
       this.#slices.delete(violin)
       if (this.#options.kept !== undefined) closeKeptFolder(this.#options.kept, violin)
     })

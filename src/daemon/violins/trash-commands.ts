@@ -7,10 +7,12 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
+import { printable } from '#core/base/printable.ts'
 import { withPower } from '#core/layout/edits.ts'
 import { volumeUsersFor, withRestored } from '#core/plan/restores.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { assertCanSave, withVersionUpTo, withCheckpoint } from '#core/files/checkpoints.ts'
+import { hostsWithFormerRoots } from '#core/files/former-roots.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import {
@@ -134,7 +136,8 @@ export class TrashCommands {
 
   /** Stops, starts or resets entities, with the report of {@link reporting}. */
   async power(request: Request<'power'>): ReturnType<Service['power']> {
-    const before = request.on && request.reset !== true ? null : this.#current(request.violin)
+    const isReported = request.report !== false && (!request.on || request.reset === true)
+    const before = isReported ? this.#current(request.violin) : null
     const result = await this.#parts.entityChanges.power(request)
     const rows = await this.#report(before, request.trash ?? true)
     const warnings = [...(result.warnings ?? []), ...rows.map(({ text }) => text)]
@@ -162,15 +165,22 @@ export class TrashCommands {
   }
 
   async #report(before: ViolinView | null, keeps: boolean): Promise<Notice[]> {
-    const { peers } = this.#parts
-    if (before?.spec == null || !storesFiles(before.spec)) return []
+    const { peers, records } = this.#parts
+    if (before?.spec == null) return []
+    const after = records.view.violins.get(before.id)?.spec
+    const hosts = storesFiles(before.spec)
+      ? namedHosts(before.spec).filter((host) => !keeps || peers.isConnected(host))
+      : (after == null ? [] : hostsWithFormerRoots(before.spec, after, before.runs)).filter((host) =>
+          peers.isConnected(host)
+        )
+    if (hosts.length === 0) return []
     const { items, unreachable } = await this.#ask(
       {
         action: keeps ? 'list' : 'delete',
         after: { violin: before.id, version: before.version },
         ...(keeps && { withDeleted: true })
       },
-      namedHosts(before.spec).filter((host) => !keeps || peers.isConnected(host))
+      hosts
     )
     if (!keeps)
       return unreachable.map((host) => ({
@@ -301,11 +311,14 @@ async function* withReport(change: AsyncIterable<Progress>, report: () => Promis
 
 function noticeOf(items: readonly TrashItem[]): Notice[] {
   return Array.from(
-    Map.groupBy(items, ({ isDeleted }) => isDeleted),
-    ([isDeleted, group]) => {
+    Map.groupBy(
+      items,
+      ({ isDeleted, problem = 'the disk is too full for the trash' }) => isDeleted && problem
+    ),
+    ([problem, group]) => {
       const what = listFirst([...new Set(group.map(describeItem))], maxNamed)
-      return isDeleted
-        ? { kind: 'warning', text: `deleted ${what} for good: the disk is too full for the trash` }
+      return problem !== undefined
+        ? { kind: 'warning', text: `deleted ${what} for good: ${printable(problem)}` }
         : {
             kind: 'step',
             text: `moved ${what} to the trash for up to ${trashDays} days; see \`violin trash\``

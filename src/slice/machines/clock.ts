@@ -1,5 +1,5 @@
 /** Generates the scripts that set the time of day in a machine with its own kernel. Its timers use a clock that never jumps. */
-import { steppedPath } from '#core/routing/config-paths.ts'
+import { settledPath, steppedPath } from '#core/routing/config-paths.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { toolsOf } from '#images/layout.ts'
 
@@ -10,6 +10,8 @@ export function stepClockScript(entity: SpecEntity): string {
     `[ -e ${steppedPath} ] || touch ${steppedPath} 2>/dev/null`,
     'echo',
     'read -r seconds && date -u -s "@$seconds" >/dev/null || exit',
+    // Later changes would look older than the mark.
+    `{ [ "$(stat -c %Z ${settledPath})" -lt "$seconds" ] || rm -f ${settledPath}; } 2>/dev/null`,
     `{ [ "$(stat -c %Y ${steppedPath})" -lt "$seconds" ] || touch -d "@$((seconds - 1))" ${steppedPath} || :; } 2>/dev/null`
   ].join('; ')
 }

@@ -122,6 +122,9 @@ export interface Layer {
   thaw(): void | Promise<void>
 }
 
+/** Stores the changed files of a machine that ends. Their sender runs `copy-tree changes`. Never rejects. */
+export type SaveChanges = (changes: Pick<Layer, 'send' | 'freeze' | 'thaw'>) => Promise<void>
+
 export interface MachineEvents {
   /** The network is configured, so the ports may open. */
   up(): void
@@ -187,9 +190,10 @@ export interface Machine {
   resume?(): Promise<void>
   /**
    * Shuts the machine down, and kills it after a time-out. Resolves when all its resources except its folder are
-   * released. A frozen machine ends without running again.
+   * released. A frozen machine ends without running again. Calls `saveChanges` if the machine has completed its start, and
+   * its files can still be read.
    */
-  stop(isFrozen?: boolean): Promise<void>
+  stop(isFrozen?: boolean, saveChanges?: SaveChanges): Promise<void>
 }
 
 /** Splits the output of a successful start script into warnings, within the limits of a status. */

@@ -7,6 +7,7 @@ import {
   type FilesFormat,
   filesToReclaim,
   ownsViolin,
+  surplusRoots,
   type TrashItem,
   type TrashOrigin
 } from '#core/files/trash.ts'
@@ -111,4 +112,22 @@ test('kept files are restored only to a machine that can read them', () => {
   assert.throws(restore({ disk: 'c'.repeat(64) }, { disk: 'd'.repeat(64) }), /need the image c{12}$/)
   assert.throws(restore({}, { disk: 'd'.repeat(64) }), /need an image that is no disk/)
   assert.throws(() => assertFits(kept(), specEntity('m'), plain), /need `keep: true`/)
+})
+
+test('the latest three roots of a machine stay, and an automatic restart displaces none that a command made', () => {
+  const { origin } = createViolin()
+  /** A capital letter stands for the root that a command made. */
+  const surplusOf = (ids: string): string => {
+    const items = ids.split('').map((id, at): TrashItem => {
+      const cause = id === id.toLowerCase() && { isAutomatic: true as const }
+      return { kind: 'changes', name: 'm', ...cause, id, violin: origin, at, bytes: 1 }
+    })
+    const ofOtherMachine = { ...(items[0] as TrashItem), name: 'other', id: '-' }
+    return surplusRoots([ofOtherMachine, ...items])
+      .map(({ id }) => id)
+      .join('')
+  }
+  assert.equal(surplusOf('ABCD'), 'A')
+  assert.equal(surplusOf('ABCdefg'), 'd')
+  assert.equal(surplusOf('aBcD'), 'a')
 })

@@ -5,6 +5,7 @@ import { chownSync, globSync, lstatSync, mkdirSync, readFileSync, writeFileSync 
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Check, HostRow } from '#api/results.ts'
+import type { TrashList } from '#api/trash.ts'
 import type { Outcome } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { argumentsOf } from '#test-mesh/processes.ts'
@@ -156,6 +157,15 @@ test('the users of a machine have subordinate ids, and its slice has no capabili
   const slices = workload(guest).filter((pid) => argumentsOf(pid).at(-1)?.endsWith('/slice.js') === true)
   const slice = slices.find((pid) => argumentsOf(pid)[0]?.endsWith('node') === true)
   assert.doesNotMatch(readFileSync(`/proc/${slice}/status`, 'utf8'), /^Cap\w+:\s+0*[1-9a-f]/m)
+})
+
+test('the trash gets the private files of another user in a machine that restarts', async () => {
+  await sh('net/sharing', addUser('/home/ann'))
+  await home.violin('restart', 'net/sharing')
+  const { items } = (await home.json('trash')) as TrashList
+  const folder = join(home.folder, '../restored')
+  await home.violin('trash', 'restore', items.findLast(({ name }) => name === 'sharing')?.id ?? '', folder)
+  assert.equal(readFileSync(join(folder, 'home/ann/own/secret'), 'utf8'), '1000\n')
 })
 
 test('machines of all drivers start in a slice with these ids', async () => {

@@ -126,7 +126,11 @@ test('`plan` warns if the files cannot follow', async (t) => {
     'on: p1, keep: true, image: box',
     'on: p1, keep: true, driver: uml'
   ])
-    assert.deepEqual(await fates(topology({ m: words })), ['loses its files'], words)
+    assert.deepEqual(
+      await fates(topology({ m: words })),
+      ['its changed files go to the trash if that has room'],
+      words
+    )
   await apply(home, topology({ m: 'on: p1, keep: true, driver: uml' }))
   assert.equal(await sh('m', 'ls /root'), '')
 })

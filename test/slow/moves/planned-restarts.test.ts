@@ -89,7 +89,7 @@ test('`plan` says whether a restart keeps the files, and `restart` discards them
     return steps.find(({ name }) => name === 'm')?.why.replace(/.*; /, '')
   }
   assert.equal(await fate(), 'keeps its files')
-  assert.equal(await fate('driver: netns'), 'loses its files')
+  assert.equal(await fate('driver: netns'), 'its changed files go to the trash if that has room')
   await home.violin('restart', 'net/m')
   failed(await exec(home, 'net/m', 'ls', '/root/late'), /No such file/)
 })

@@ -126,8 +126,8 @@ test('a changed file restarts only its machines, and replaces only the small fil
   await inside(owner, 'net/small', 'sh', '-c', 'echo second >/etc/note')
   write('site/empty', 'filled\n')
   assert.deepEqual(await restarts(), [
-    'ns changed: files; loses its files',
-    'vm changed: files; loses its files'
+    'ns changed: files; its changed files go to the trash if that has room',
+    'vm changed: files; its changed files go to the trash if that has room'
   ])
   await owner.violin('apply', file)
   assert.equal(

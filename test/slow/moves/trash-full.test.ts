@@ -166,6 +166,20 @@ test('small files stay, and undoing a rename prints the command that restores th
   await inside(home, 'net/db', 'ls', '/root/work')
 })
 
+test('a machine without `keep:` restarts on a full disk, with a warning', async () => {
+  leaveFree(1_000)
+  await run('apply -', 'name: plain\ndriver: netns\nlans: { l: {} }\nhosts: { a: { lan: l, on: p2 } }\n')
+  await inside(home, 'plain/a', 'touch', '/root/work')
+  leaveFree(200, [lab.host('p2')])
+  assert.match(
+    await run('restart plain/a'),
+    /deleted the changed files of plain\/a for good: the disk is too full/
+  )
+  assert.equal(await inside(home, 'plain/a', 'ls', '/root'), '')
+  leaveFree(1_000)
+  await run('down plain --yes')
+})
+
 test('the points of an ended class return, and no other host sees them', async () => {
   const checks = 'checks: { c: { from: a, run: echo yes, contains: "yes" } }'
   writeFileSync(join(cwd, 'ex.violin.yaml'), topology('a') + checks)

@@ -1,10 +1,13 @@
 /** Copies the files of a `netns` machine without `keep:`: its upper layer, or else its whole root. No program of the guest takes part. */
 import type { ChildProcess } from 'node:child_process'
+import { closeSync, openSync } from 'node:fs'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import type { CopyContent } from '#core/files/copies.ts'
+import { changesArguments, type CopyContent } from '#core/files/copies.ts'
+import type { MachineSpec } from '#core/run/machine-change.ts'
 import { copyTreePath, receiveTree, senderOf } from '#process/copy/program.ts'
 import type { TreeSender } from '#process/copy/rounds.ts'
-import { spawnInGroups } from '#process/spawn.ts'
+import { spawn, spawnInGroups } from '#process/spawn.ts'
+import { nextTurn } from '#process/trees/tree.ts'
 import { foreignCopyPath, installScript } from '../install-script.ts'
 import type { IncomingCopy, Layer } from '../contract.ts'
 import { PausedProcesses } from '../paused-processes.ts'
@@ -70,6 +73,33 @@ export class JailLayer implements Layer {
   /** Resolves when no freeze lasts, with whether the machine has ended in one. */
   async endedFrozen(): Promise<boolean> {
     return (await this.#frozen?.end.promise) === true
+  }
+}
+
+/** Keeps the root of a jail readable after its processes have ended, by descriptors of its mounts and its upper layer. */
+export class HeldRoot implements Disposable {
+  readonly #descriptors: DisposableStack
+  readonly #mounts: number
+  readonly #staging: number | null
+
+  /** Throws the system's errors if the jail has ended. */
+  constructor({ pid, staging }: Jail) {
+    using descriptors = new DisposableStack()
+    const open = (path: string): number => descriptors.adopt(openSync(path, 'r'), closeSync)
+    this.#mounts = open(`/proc/${pid}/ns/mnt`)
+    this.#staging = staging === null ? null : open(`/proc/self/fd/${staging}`)
+    this.#descriptors = descriptors.move()
+  }
+
+  async sendChanges(machine: MachineSpec): Promise<TreeSender> {
+    await nextTurn()
+    const [tree, cwd] = this.#staging === null ? ['/', '/'] : ['upper', `/proc/self/fd/${this.#staging}`]
+    const args = ['--in', '-', 'changes', tree, ...changesArguments(machine), ...skipped]
+    return senderOf(spawn(copyTreePath, args, { stdio: ['pipe', 'pipe', 'pipe', this.#mounts], cwd }))
+  }
+
+  [Symbol.dispose](): void {
+    this.#descriptors.dispose()
   }
 }
 

@@ -6,7 +6,7 @@ import type { Duplex } from 'node:stream'
 import { closeSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { errorData, ignoring, ViolinError } from '#core/base/errors.ts'
-import { firewallPath, startedPath } from '#core/routing/config-paths.ts'
+import { firewallPath, settledPath, startedPath } from '#core/routing/config-paths.ts'
 import type { SessionCommand } from '#core/base/session.ts'
 import { outputPipe, type OutputSource } from '#core/run/machine-output.ts'
 import { listsRawReader } from '#core/run/offload.ts'
@@ -22,6 +22,7 @@ import {
   imageProgram,
   type Machine,
   type MachineSetup,
+  type SaveChanges,
   type StartMachine,
   warningsFrom
 } from '../contract.ts'
@@ -31,7 +32,7 @@ import { startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { PausedProcesses } from '../paused-processes.ts'
 import { findRootKind, prepareRoot } from './image-root.ts'
-import { JailLayer, receiveUpper } from './layer.ts'
+import { HeldRoot, JailLayer, receiveUpper } from './layer.ts'
 import { applyRouteChange, configureNetwork, openNetwork } from './network.ts'
 import { writeNamespaceSettings } from './default-settings.ts'
 import { JailNics } from './nics.ts'
@@ -41,6 +42,7 @@ import { makeTools } from './root.ts'
 import { serveSession } from './session.ts'
 import { MachineNames } from './names.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
+import { atRest } from '#process/copy/rounds.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { computedRouteChange, noRouteChange } from '../computed-routes.ts'
 import { changeScript, environmentOf, networkScript, runScriptOf } from '../guest-setup.ts'
@@ -82,6 +84,8 @@ class NetnsMachine extends BaseMachine implements Machine {
   #entity: SpecEntity
   readonly #started: Promise<void>
   #jail: Jail | null = null
+  /** Null: it has kept files, or has not completed its start. */
+  #root: HeldRoot | null = null
   #paused: PausedProcesses | null = null
   #running = false
   /** Its files are in place, so it serves sessions. */
@@ -175,7 +179,7 @@ class NetnsMachine extends BaseMachine implements Machine {
     return Promise.resolve()
   }
 
-  async stop(isFrozen = false): Promise<void> {
+  async stop(isFrozen = false, saveChanges?: SaveChanges): Promise<void> {
     this.#stopping = true
     if (this.#jail !== null && this.#hasProgram && !this.#failed && this.#paused === null && !isFrozen)
       await this.#stopProgram(this.#jail)
@@ -185,6 +189,10 @@ class NetnsMachine extends BaseMachine implements Machine {
     await this.resume()
     await this.#started
     await this.#jail?.ended
+    using root = this.#root
+    this.#root = null
+    if (root !== null)
+      await saveChanges?.({ ...atRest, send: () => root.sendChanges(this.#entity), thaw: () => undefined })
   }
 
   async #start(): Promise<void> {
@@ -215,10 +223,23 @@ class NetnsMachine extends BaseMachine implements Machine {
     for (const { name } of entity.nics) await this.#nics.add(jail, name)
     const warnings = await this.#configure(jail, memory)
     if (this.#stopping || this.#failed) return
-    this.#running = true
+    this.#completeStart()
     if (this.#hasProgram) reportProgram(jail, events)
     this.#flushOutput()
     events.state('running', '', warnings)
+  }
+
+  #completeStart(): void {
+    this.#running = true
+    const { kept, copy } = this.#setup
+    if (this.#jail === null || kept !== undefined) return
+    try {
+      this.#root = new HeldRoot(this.#jail)
+      if (copy === undefined)
+        writeInside(this.#jail, { path: settledPath, mode: 0o644, data: new Uint8Array(0) })
+    } catch {
+      // The jail has ended, or its scripts have changed /run. Without the mark, all its files count as changed.
+    }
   }
 
   /** The copy that becomes the upper layer of its image, or of its kept files. Any other copy is added to the mounted root. */
@@ -411,7 +432,7 @@ class NetnsMachine extends BaseMachine implements Machine {
   #fail(reason: string): void {
     if (this.#stopping || this.#failed) return
     if (isScriptFailure(reason)) {
-      this.#running = true
+      this.#completeStart()
       this.checkProgram()
       this.#flushOutput()
       return this.#setup.events.scriptFailed(reason)

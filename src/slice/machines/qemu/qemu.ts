@@ -25,11 +25,13 @@ import {
   type MachineEvents,
   maxWarningLength,
   type MachineSetup,
+  type SaveChanges,
   type StartMachine
 } from '../contract.ts'
 import { changeScript } from '../guest-setup.ts'
 import { hostsChange } from '../hosts-file.ts'
 import { cableScript, namingScript, negotiationScript } from '../virtual/archive.ts'
+import { guestChanges } from '../virtual/layer.ts'
 import { Lifecycle } from '../virtual/lifecycle.ts'
 import { untilEnded, watchConsole } from '../virtual/process.ts'
 import { listenAll, socketsFolder } from '../virtual/sockets.ts'
@@ -212,7 +214,8 @@ class QemuMachine extends BaseMachine implements Machine {
     }
   }
 
-  async stop(isFrozen = false): Promise<void> {
+  async stop(isFrozen = false, saveChanges?: SaveChanges): Promise<void> {
+    const hasFiles = this.#lifecycle.isRunning && this.#pause === null
     const canHalt = this.#lifecycle.stop() && this.#pause === null && !isFrozen
     await this.#started
     this.#pause?.cancel.abort(this.#lifecycle.notRunning())
@@ -220,6 +223,12 @@ class QemuMachine extends BaseMachine implements Machine {
     if (this.#running === null) return
     const { child, ended, monitor, ports, guest } = this.#running
     guest.end(`${this.#setup.entity.name} is being stopped`)
+    const { layer } = this
+    // The overlay of a disk image has blocks instead of files.
+    if (hasFiles && layer !== undefined && guest.layer.run !== undefined) {
+      const { entity } = this.#state
+      await saveChanges?.(guestChanges({ entity, layer, sessions: guest.sessions, pid: child.pid, isFrozen }))
+    }
     const haltMs = canHalt ? guest.halt() : 0
     const quit = setTimeout(() => void monitor.run('quit').catch(() => null), haltMs)
     const kill = setTimeout(() => killJail(child), haltMs + quitTimeoutMs)

@@ -22,6 +22,7 @@ import {
   type Layer,
   type Machine,
   type MachineSetup,
+  type SaveChanges,
   type StartMachine
 } from '../contract.ts'
 import { changeScript } from '../guest-setup.ts'
@@ -38,7 +39,7 @@ import type { ImageFolders, KernelProcess, StartKernel } from './kernel.ts'
 import { startWithoutJail } from './without-jail.ts'
 import { pauseScript, resumeScript } from '../virtual/pause.ts'
 import { PausedProcesses } from '../paused-processes.ts'
-import { guestLayer } from '../virtual/layer.ts'
+import { guestChanges, guestLayer } from '../virtual/layer.ts'
 import { Lifecycle } from '../virtual/lifecycle.ts'
 import { consolePorts, Sessions } from '../virtual/sessions.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
@@ -133,9 +134,11 @@ class UmlMachine extends BaseMachine implements Machine {
     this.#paused = null
   }
 
-  async stop(isFrozen = false): Promise<void> {
+  async stop(isFrozen = false, saveChanges?: SaveChanges): Promise<void> {
+    const hasFiles = this.#lifecycle.isRunning && this.#paused === null
     const halting = this.#lifecycle.stop() && this.#paused === null && !isFrozen
     this.#sessions?.end(`${this.#setup.entity.name} is being stopped`)
+    if (hasFiles && saveChanges !== undefined) await this.#saveChanges(saveChanges, isFrozen)
     if (halting) this.#agent?.halt()
     else this.#process?.kill()
     // The kernel halts even if the guest's agent does not respond.
@@ -150,6 +153,17 @@ class UmlMachine extends BaseMachine implements Machine {
     clearTimeout(timer)
     this.#device?.close()
     await this.#consoles?.release()
+  }
+
+  async #saveChanges(save: SaveChanges, isFrozen: boolean): Promise<void> {
+    const agent = this.#agent
+    const sessions = this.#sessions
+    const entity = this.#entity
+    if (agent === null || sessions === null) return
+    const layer = guestLayer(entity.image, sessions, (script) =>
+      this.#requests.run(() => agent.change(script))
+    )
+    await save(guestChanges({ entity, layer, sessions, pid: this.#process?.pid, isFrozen }))
   }
 
   async #start(): Promise<void> {
