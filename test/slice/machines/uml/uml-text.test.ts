@@ -66,6 +66,9 @@ test('omits variables whose names a shell cannot have, and accepts any value', w
   assert.ok(listing({ env: { A: `'"$(reboot)\n` } }).length > 0)
 })
 
+/** src/guest/login ends each output with these bytes. Until then, the decoder withholds a last byte that may begin them. */
+const endMark = [254, 249, 252, 245, 253, 247, 251, 246]
+
 test('decodes encoded telnet input, however it is split', async () => {
   await fc.assert(
     fc.property(
@@ -74,13 +77,20 @@ test('decodes encoded telnet input, however it is split', async () => {
       (bytes, step) => {
         const doubled = [...encodeTelnet(bytes.filter((byte) => byte !== 13))]
         const negotiation = [255, 253, 1, 255, 250, 31, 0, 80, 255, 240]
-        const wire = Uint8Array.from([...negotiation, ...doubled, ...encodeSize(24, 80)])
+        const wire = Uint8Array.from([...negotiation, ...doubled, ...encodeSize(24, 80), ...endMark])
         const decoder = new TelnetDecoder()
         const out: number[] = []
         for (let at = 0; at < wire.length; at += step) out.push(...decoder.push(wire.subarray(at, at + step)))
         assert.deepEqual(out, [...bytes.filter((byte) => byte !== 13)])
+        assert.ok(decoder.hasEnded)
       }
-    )
+    ),
+    {
+      examples: [
+        [Uint8Array.of(254), 1],
+        [Uint8Array.of(254, 249, 254), 2]
+      ]
+    }
   )
 })
 
