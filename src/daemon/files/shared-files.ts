@@ -37,19 +37,42 @@ import { originOf, type Trash } from './trash.ts'
 import { removeContent, removeStaging } from './kept-formats.ts'
 import type { SliceRenewals } from './slice-renewals.ts'
 
+const unwrittenDigits = unwrittenFraction.toFixed(9).slice(1)
 /** Prints nothing for a copy that no machine has written to: all of its entries still have the time that the slice gave them. */
 const findWrite = `/busybox find "$1" -exec /busybox stat -c %y {} + 2>&1 |
-  /busybox awk '!index($0, "${unwrittenFraction.toFixed(9).slice(1)}") { print; exit }'`
+  /busybox awk '!index($0, "${unwrittenDigits}") { print; exit }'`
+
+/** Deletes the files and links of a copy that still have that time, and then its empty folders. A failure of `stat` would shift its lines. */
+const removeUnwritten = `/busybox find "$1" ! -type d -exec /busybox sh -c 'times=$(/busybox stat -c %y "$@") &&
+  echo "$times" | for path; do
+    read -r time
+    case $time in *${unwrittenDigits}*) printf "%s\\0" "$path" ;; esac
+  done | /busybox xargs -0 /busybox rm -f' sh {} +
+/busybox find "$1" -mindepth 1 -depth -type d -exec /busybox rmdir --ignore-fail-on-non-empty {} +`
+
+/** A copy of a host. */
+interface Copy {
+  readonly name: string
+  /** The path by which the trash lists it. */
+  readonly path: string
+  /** The user has the files with which it began, and no mirror passes its changes back. */
+  readonly hasOriginal?: true
+}
 
 /** The run of a machine with the highest claim. */
 interface SharedNote {
   readonly host: HostId
   readonly claim: number
   /** The copies of its last run on this host. `isLost`: the copy was deleted with files that machines had written. */
-  readonly copies: readonly { readonly name: string; readonly path: string; readonly isLost: boolean }[]
+  readonly copies: readonly (Copy & { readonly isLost: boolean })[]
 }
 
-const copy = z.object({ name: z.string(), path: z.string(), isLost: z.boolean() })
+const copy = z.object({
+  name: z.string(),
+  path: z.string(),
+  isLost: z.boolean(),
+  hasOriginal: z.literal(true).exactOptional()
+})
 const schema = z.object({ host: hostIdText, claim: z.number(), copies: z.array(copy) })
 
 /**
@@ -323,7 +346,7 @@ export class SharedFiles {
 
   async #removeOld(
     origin: TrashOrigin,
-    paths: readonly { readonly name: string; readonly path: string }[],
+    paths: readonly Copy[],
     entries: readonly RegExpExecArray[]
   ): Promise<void> {
     const { slices, notes, keptFolder, trash, log } = this.#parts
@@ -340,7 +363,10 @@ export class SharedFiles {
           notes.set(violin, entity, { ...note, copies })
         }
       await notes.saved()
-      const path = paths.find((one) => one.name === name)?.path ?? '(unknown)'
+      const { path = '(unknown)', hasOriginal } = paths.find((one) => one.name === name) ?? {}
+      // After a failure, the trash gets the other files, too.
+      if (isWritten && hasOriginal)
+        await runInFolder(source.folder, ['sh', '-c', removeUnwritten, 'sh', entry]).catch(() => undefined)
       const remove = async (): Promise<void> => {
         const removal = isWritten
           ? trash.put(source, origin, { kind: 'shared', name: path })
@@ -406,9 +432,11 @@ export function copiesNeededBy(users: readonly SpecEntity[], hasSlice: boolean):
   return needed
 }
 
-/** Returns the copies of a machine, with the paths by which the trash lists them. */
-export function copiesOf(entity: SpecEntity): { readonly name: string; readonly path: string }[] {
-  const copies = (entity.shared ?? []).map((one) => ({ name: sharedName(one), path: one.path }))
+export function copiesOf(entity: SpecEntity): Copy[] {
+  const copies = (entity.shared ?? []).map((one): Copy => {
+    const hasOriginal = one.archive !== undefined && !isLabFolder(one)
+    return { name: sharedName(one), path: one.path, ...(hasOriginal && { hasOriginal }) }
+  })
   const name = bindStoreName(entity)
   if (name === null) return copies
   const [first, ...more] = keptBindsOf(entity)

@@ -8,7 +8,7 @@ import { type Editor, topologyRoutes } from '#web/ui/topology.ts'
 import type { Progress } from '#api/results.ts'
 import { writeFiles } from '../../daemon/up.ts'
 import { vmDriver } from '../../support/drivers.ts'
-import { clientOf, inside, meshOf, succeeded } from '../../support/world.ts'
+import { clientOf, inside, meshOf, succeeded, until } from '../../support/world.ts'
 
 const lab = await meshOf('p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
@@ -73,6 +73,27 @@ test("the dashboard's editor applies the text of a running VIOLIN with the same 
   })
   for await (const _ of rows as AsyncIterable<Progress>) continue
   assert.equal(await sh('vm', 'cat written'), 'work')
+})
+
+test('after an edit, the trash gets only the files that machines have written', async () => {
+  await sh('vm', 'mkdir new; echo work >"new/a\nb"; echo edited >>node_modules/tool/run')
+  writeFiles(app, { 'node_modules/tool/version': 'three' })
+  await owner.violin('up', folder)
+  const { items } = await until(
+    'the folder',
+    () => clientOf(owner).api.trash({}),
+    (trash) => trash.items.length > 0
+  )
+  const restored = join(folder, 'restored')
+  await owner.violin('trash', 'restore', items[0]?.id ?? '', restored)
+  assert.deepEqual(readdirSync(restored, { recursive: true, encoding: 'utf8' }).toSorted(), [
+    'new',
+    'new/a\nb',
+    'node_modules',
+    'node_modules/tool',
+    'node_modules/tool/run',
+    'written'
+  ])
 })
 
 test('the results of an experiment have the files of the folder', async () => {
