@@ -69,3 +69,8 @@ export function diskRuleOf(
     exceededMiB: exceedsBudget(disk, owner, -trashedBytes) ? disk.budgetMiB : null
   }
 }
+
+/** Returns the free space that the new files of an owner must leave. Only the host itself can use the reserve. */
+export function minFreeMiBFor(disk: SharedDisk, owner: HostId): number {
+  return owner === disk.self && largestOwner(disk) !== owner ? sparedFreeMiB.own : reservedDiskMiB
+}

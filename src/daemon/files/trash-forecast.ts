@@ -1,7 +1,8 @@
-/** Finds the files of a VIOLIN that this host's trash could not keep, before a change gives them up. */
+/** Finds the files of a VIOLIN that this host's trash could not keep, and the space for new ones, before a change. */
 import { join } from 'node:path'
 import type { ViolinId } from '#core/base/ids.ts'
-import { exceedsBudget } from '#core/files/disk-shares.ts'
+import { exceedsBudget, minFreeMiBFor } from '#core/files/disk-shares.ts'
+import type { Space } from '#core/files/needed-space.ts'
 import { hasRoomForTrash, itemsToEvict, type SizedItem } from '#core/files/trash-eviction.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import type { HostParts } from '../peers/host-parts.ts'
@@ -33,6 +34,17 @@ export class TrashForecast {
 
   constructor(parts: Parts) {
     this.#parts = parts
+  }
+
+  async spaceFor(violin: ViolinId): Promise<Omit<Space, 'limitMiB'>> {
+    const { trash, usage } = this.#parts
+    const owner = usage.ownerOf(violin)
+    const disk = await usage.read(0, [owner])
+    const roomBytes = disk.freeBytes + (await trash.yieldingBytes(0))
+    return {
+      freeMiB: disk.freeBytes / 2 ** 20,
+      acceptsKept: roomBytes >= minFreeMiBFor(disk, owner) * 2 ** 20
+    }
   }
 
   async evictionsOf(violin: ViolinId, files: readonly FileEntry[]): Promise<Evictions> {

@@ -25,18 +25,11 @@ import {
   type TrashItem,
   type TrashOrigin
 } from '#core/files/trash.ts'
-import {
-  exceedsBudget,
-  largestOwner,
-  type SharedDisk,
-  sparedFreeMiB,
-  withTaken
-} from '#core/files/disk-shares.ts'
+import { exceedsBudget, minFreeMiBFor, type SharedDisk, withTaken } from '#core/files/disk-shares.ts'
 import { itemsToEvict, reservedItems } from '#core/files/trash-eviction.ts'
 import { type Checkpoint, operationIdPattern } from '#core/spec/spec.ts'
 import { volumeFormats } from '#core/spec/volumes.ts'
 import { hasAccepted } from '#core/records/sharing/consent.ts'
-import { reservedDiskMiB } from '#core/files/kept-files.ts'
 import { makeFolder, removeFile, replaceFile } from '#process/durable.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import { discardGuestFiles, measureGuestFiles } from '#process/trees/guest-files.ts'
@@ -292,11 +285,10 @@ export class Trash {
     return this.#makeRoomFor(owner, bytes)
   }
 
-  /** Returns the free space that the write must leave, MiB. Only the host itself can use the reserve for new files. */
+  /** Returns the free space that the write must leave, MiB. */
   async #makeRoomFor(owner: HostId, bytes: number): Promise<number> {
     await this.makeRoom(bytes, owner)
-    const disk = await this.#usage.read(bytes, [owner])
-    return owner === disk.self && largestOwner(disk) !== owner ? sparedFreeMiB.own : reservedDiskMiB
+    return minFreeMiBFor(await this.#usage.read(bytes, [owner]), owner)
   }
 
   /** Deletes the expired items, and then others until a write of this size fits. Never rejects. */

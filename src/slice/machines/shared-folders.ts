@@ -8,16 +8,14 @@ import { chmod, copyFile, mkdir, rm, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { defaultDiskRule, type DiskRule, reservedDiskMiB } from '#core/files/kept-files.ts'
-import { sizeOfFile, parentFolders } from '#core/spec/stored-files.ts'
+import { sizeOfFolder } from '#core/files/needed-space.ts'
+import { parentFolders } from '#core/spec/stored-files.ts'
 import { renewalMark, type SharedFolder } from '#core/spec/spec.ts'
 import { placeFolder } from '#process/durable.ts'
 import { freeBytes, runInFolder } from '#process/folder-jail.ts'
 import { measureAtStart, watchUsage, type WhilePaused } from '../kept-usage.ts'
 import { sharedName, unwrittenFraction } from '../shared-name.ts'
 import { unpackFolder } from './unpack-folder.ts'
-
-/** The disk space that a file, a folder or a link can take beyond its content. */
-const entryBytes = 4_096
 
 export interface OpenFolder {
   readonly path: string
@@ -91,16 +89,14 @@ export class SharedFolders {
 /** Creates a whole copy or none, even at a power cut. */
 async function createCopy(
   path: string,
-  { path: inside, source, files, archive }: SharedFolder,
+  shared: SharedFolder,
   contents: string,
   limitMiB: number
 ): Promise<void> {
+  const { path: inside, source, files, archive } = shared
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
-  const neededMiB = Math.ceil(
-    (archive ? [archive] : files).reduce((sum, one) => sum + sizeOfFile(one), 0) / 2 ** 20
-  )
-  const freeMiB = ((await freeBytes(dirname(path))) - (archive?.entries ?? 0) * entryBytes) / 2 ** 20
-  if (neededMiB > Math.min(limitMiB, freeMiB - reservedDiskMiB))
+  const { contentMiB, diskMiB } = sizeOfFolder(shared)
+  if (contentMiB > limitMiB || diskMiB + reservedDiskMiB > (await freeBytes(dirname(path))) / 2 ** 20)
     throw new Error(describeProblem(inside, limitMiB))
   const staging = `${path}.new`
   // Only a copy that counts as written goes to the trash.

@@ -180,6 +180,35 @@ test('a machine without `keep:` restarts on a full disk, with a warning', async 
   await run('down plain --yes')
 })
 
+test('`up` refuses to stop a machine whose new folder or root would not fit', async () => {
+  const project = (words: string): string =>
+    `name: app\ndriver: netns\nlans: { l: {} }\nhosts: { a: { lan: l, on: p2, ${words} } }\n`
+  const edit = (text: string): void => writeFileSync(join(cwd, 'code/main'), text)
+  mkdirSync(join(cwd, 'code'))
+  const withFolder = project('keep: true, shared: { /app: code }')
+  for (const [before, after] of [
+    [withFolder, withFolder],
+    [project('keep: until-change'), project('keep: until-change, env: { A: b }')]
+  ] as const) {
+    leaveFree(1_000)
+    edit('one')
+    await run('apply -', before)
+    await inside(home, 'app/a', 'touch', '/run/same')
+    await run('trash empty --yes')
+    leaveFree(200, [lab.host('p2')])
+    edit('two')
+    for (const verb of ['plan', 'apply'])
+      refused(
+        await home.runViolin([verb, '-'], { input: after, cwd }),
+        /a could not start again on p2.*25\d MiB/
+      )
+    await inside(home, 'app/a', 'test', '-e', '/run/same')
+    leaveFree(1_000)
+    await run('apply -', after)
+    await run('down app --yes --no-trash')
+  }
+})
+
 test('the points of an ended class return, and no other host sees them', async () => {
   const checks = 'checks: { c: { from: a, run: echo yes, contains: "yes" } }'
   writeFileSync(join(cwd, 'ex.violin.yaml'), topology('a') + checks)

@@ -28,6 +28,7 @@ import {
   type Questions
 } from './protocol.ts'
 import type { DryRunServer } from './server.ts'
+import { assertSpace, newFilesByHost } from './space.ts'
 import {
   deletedFiles,
   deletionWarnings,
@@ -82,6 +83,7 @@ export class DryRuns {
     this.#parts = parts
   }
 
+  /** Throws ViolinError `disk-full` if a machine would stop, and then lack the space to start. */
   async ofVersion(
     { existing, spec, loaded, changes }: PlannedVersion,
     labFolder?: string
@@ -95,15 +97,19 @@ export class DryRuns {
     const givenUp =
       existing === null
         ? new Map()
-        : this.#givenUp(existing, (former) => givenUpBy(former, loaded, existing.runs))
+        : this.#givenUp(existing, (present) => givenUpBy(present, loaded, existing.runs))
+    const former = existing && this.#parts.images.topologyFiles.specOf(existing)
+    const newFiles = newFilesByHost(former, loaded, changes, hostOf)
     const answers = await this.#ask(
       existing,
       entityQuestions(planned),
       trashQuestions(givenUp),
+      new Map(newFiles.keys().map((host) => [host, { space: true }])),
       new Map(kernelUsers.map(({ id }) => [id, { kernelGaps: true }])),
       new Map(namespaces.map((entity) => [hostOf(entity), { kernelSettings: true }])),
       memoryQuestions(planned)
     )
+    assertSpace(newFiles, answers, this.#parts.host.identity.id, this.#nameOf)
     const last = await followRefusals(planned, answers, (questions, byHost) =>
       this.#ask(existing, questions, memoryQuestions(byHost))
     )

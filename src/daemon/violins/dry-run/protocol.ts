@@ -5,6 +5,7 @@
 import * as z from 'zod'
 import { isHostId } from '#core/admission/host-id.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
+import type { Space } from '#core/files/needed-space.ts'
 import type { KernelGaps } from '#core/run/kernel-needs.ts'
 import type { RefusedValues } from '#core/run/kernel-settings/refusals.ts'
 import { type MemoryLimitGap, memoryLimitGaps } from '#core/run/unlimited-memory.ts'
@@ -29,6 +30,8 @@ export interface Question {
   readonly trash?: readonly FileEntry[]
   /** A host that would become a further owner. Only an owner gets the true answer. */
   readonly owner?: HostId
+  /** Only an owner gets an answer. */
+  readonly space?: true
   readonly kernelGaps?: true
   readonly kernelSettings?: true
   readonly memoryLimits?: true
@@ -43,6 +46,7 @@ export interface Answer {
   readonly trash?: Evictions
   /** Why the host would stop its part of the VIOLIN; null: it would not. */
   readonly owner?: { readonly refusal: string | null }
+  readonly space?: Space
   readonly kernelGaps?: KernelGaps
   /** The settings that the kernel refuses to `netns` machines. */
   readonly kernelSettings?: RefusedValues
@@ -61,6 +65,7 @@ export const partTimeoutsMs: Readonly<Record<Part, number>> = {
   entities: 0,
   trash: 5_000,
   owner: 3_500,
+  space: 5_000,
   kernelGaps: 10_000,
   kernelSettings: 2_000,
   memoryLimits: 2_000
@@ -86,6 +91,7 @@ const question: z.ZodType<Question> = z.strictObject({
   entities: z.array(entity).max(specLimits.entities).exactOptional(),
   trash: z.array(file).refine(fitsQuestion).exactOptional(),
   owner: z.custom<HostId>((id) => typeof id === 'string' && isHostId(id)).exactOptional(),
+  space: z.literal(true).exactOptional(),
   kernelGaps: z.literal(true).exactOptional(),
   kernelSettings: z.literal(true).exactOptional(),
   memoryLimits: z.literal(true).exactOptional()
@@ -100,6 +106,9 @@ const answer: z.ZodType<Answer> = z.strictObject({
     .exactOptional(),
   trash: z.strictObject({ entries: z.array(entryName), isOverBudget: z.boolean() }).exactOptional(),
   owner: z.strictObject({ refusal: text.nullable() }).exactOptional(),
+  space: z
+    .strictObject({ freeMiB: z.number(), acceptsKept: z.boolean(), limitMiB: z.number() })
+    .exactOptional(),
   kernelGaps: z.strictObject({ netns: features, uml: features, hasBuiltKernel: z.boolean() }).exactOptional(),
   memoryLimits: z.strictObject({ gap: z.enum(memoryLimitGaps).nullable() }).exactOptional(),
   // A value becomes part of a command that the user may copy.

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { Space } from '#core/files/needed-space.ts'
 import { ownsViolin } from '#core/files/trash.ts'
 import { isOperatorsDoor, newOwnerRefusal, refusals, type ResourceClaim } from '#core/layout/limits.ts'
 import { lossAtRefusal } from '#core/plan/plan.ts'
@@ -65,8 +66,9 @@ export class DryRunServer {
         from === this.#self ? [] : [once(answerTimeout(partTimeoutsMs[part]), 'abort').then(() => undefined)]
       return Promise.race([work.catch(() => undefined), ...late])
     }
-    const [trash, kernelGaps, kernelSettings, memoryLimits] = await Promise.all([
+    const [trash, space, kernelGaps, kernelSettings, memoryLimits] = await Promise.all([
       question.trash && inTime('trash', this.#evictions(violin, question.trash, from)),
+      question.space && inTime('space', this.#space(violin, from)),
       question.kernelGaps && inTime('kernelGaps', this.#kernelGaps()),
       question.kernelSettings && inTime('kernelSettings', this.#refusedSettings()),
       question.memoryLimits && inTime('memoryLimits', this.#probeGroups())
@@ -75,6 +77,7 @@ export class DryRunServer {
       ...(question.entities && { entities: this.#admit(this.#claimOf(violin, question.entities, from)) }),
       ...(question.owner && { owner: { refusal: this.#ownerRefusal(violin, question.owner, from) } }),
       ...(trash && { trash }),
+      ...(space && { space }),
       ...(kernelGaps && { kernelGaps }),
       ...(kernelSettings && { kernelSettings }),
       ...(memoryLimits && { memoryLimits })
@@ -116,10 +119,19 @@ export class DryRunServer {
   }
 
   async #evictions(id: ViolinId | null, files: readonly FileEntry[], from: HostId): Promise<Evictions> {
-    const { records, trashForecast } = this.#parts
-    if (id === null) return noEvictions
-    const mayAsk = from === this.#self || ownsViolin(records.view, from, { id, keys: [], hosts: [] })
-    return mayAsk ? trashForecast.evictionsOf(id, files) : noEvictions
+    return id !== null && this.#isOwner(id, from)
+      ? this.#parts.trashForecast.evictionsOf(id, files)
+      : noEvictions
+  }
+
+  async #space(id: ViolinId | null, from: HostId): Promise<Space | undefined> {
+    const { trashForecast, settings } = this.#parts
+    if (id === null || !this.#isOwner(id, from)) return undefined
+    return { ...(await trashForecast.spaceFor(id)), limitMiB: settings.keptMiB }
+  }
+
+  #isOwner(id: ViolinId, host: HostId): boolean {
+    return host === this.#self || ownsViolin(this.#parts.records.view, host, { id, keys: [], hosts: [] })
   }
 
   #ownerRefusal(id: ViolinId | null, owner: HostId, from: HostId): string | null {
