@@ -30,7 +30,9 @@ export async function chooseFolderForms(
   update: boolean
 ): Promise<ChosenForms> {
   // An archive without data is one that the VIOLIN has already.
-  const packed = foldersOf(topology).filter(({ archive }) => archive !== undefined && archive.data.length > 0)
+  const packed = foldersOf(topology).filter(
+    ({ archive }) => archive !== undefined && (archive.data.length > 0 || archive.read !== undefined)
+  )
   if (packed.length === 0) return { topology, notes: [] }
   const running = await service.topology({ name: topology.name }).catch((error: unknown) => {
     if (error instanceof ViolinError && noTopology.includes(error.code)) return null
@@ -78,9 +80,11 @@ function keyOf({ source, archive }: SharedFolder): string {
 }
 
 /** Returns an archive as single files; null: these cannot express it for so many mounts. */
-async function listArchive({ data }: FolderArchive, mounts: number): Promise<ListedFiles | null> {
+async function listArchive({ data, read }: FolderArchive, mounts: number): Promise<ListedFiles | null> {
   const entries: FolderEntry[] = []
-  for await (const { kind, name: path, target, mode, body } of readTar(ReadableStream.from([data]))) {
+  for await (const { kind, name: path, target, mode, body } of readTar(
+    ReadableStream.from(read?.() ?? [data])
+  )) {
     if (kind === 'link') entries.push({ kind, path, target })
     if (kind === 'file') entries.push({ kind, path, mode, data: await buffer(body) })
   }

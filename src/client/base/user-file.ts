@@ -40,14 +40,18 @@ export function readLocal(path: string, maxBytes: number = maxReadBytes): LocalF
 
 /** As {@link readLocal}, for a file that the user has not named. Null: a link leads out of all of these folders. */
 export function readInside(path: string, folders: readonly string[], maxBytes: number): LocalFile | null {
-  const real = realpathSync.native(path)
-  using parent = openParent(real, folders)
-  return parent && readEntry(parent, basename(real), maxBytes)
+  const fd = openInside(path, folders)
+  return fd === null ? null : readAndClose(fd, maxBytes)
 }
 
-/** As {@link readLocal}, for an entry of an open folder. Follows no link. */
-export function readEntry(folder: TreeFolder, name: string, maxBytes: number): LocalFile {
-  const fd = folder.openFile(name, constants.O_RDONLY)
+/** Opens the file of {@link readInside}. */
+export function openInside(path: string, folders: readonly string[]): number | null {
+  const real = realpathSync.native(path)
+  using parent = openParent(real, folders)
+  return parent && parent.openFile(basename(real), constants.O_RDONLY)
+}
+
+function readAndClose(fd: number, maxBytes: number): LocalFile {
   try {
     return readChecked(fd, fstatSync(fd), maxBytes)
   } finally {
@@ -96,7 +100,12 @@ export function isPrivate(path: string, project: string): boolean {
 function readChecked(file: string | number, info: Stats, maxBytes: number): LocalFile {
   if (!info.isFile()) throw new Error('not a regular file')
   if (info.size > maxBytes) throw new RangeError(`it exceeds the limit of ${maxBytes / 2 ** 20} MiB`)
-  return { data: readFileSync(file), mode: (info.mode & 0o111) === 0 ? 0o644 : 0o755 }
+  return { data: readFileSync(file), mode: modeOf(info) }
+}
+
+/** Returns the mode that a file of the user gets in a machine. */
+export function modeOf({ mode }: Stats): number {
+  return (mode & 0o111) === 0 ? 0o644 : 0o755
 }
 
 /** Returns the paths of the files below a folder, without `.git`; null: it is no folder. Links to folders are not followed. */

@@ -1,30 +1,45 @@
 /** Reads a folder of `shared:` with its links, and packs it. */
-import { readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs'
+import { closeSync, constants, fstatSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import { tarEnd, tarHeader, tarPadding } from '#archive/write-tar.ts'
+import type { TarHeader } from '#archive/write-tar.ts'
 import { ignoring, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { excludedBy, type FolderEntry, linkedPath } from '#core/files/folder-entries.ts'
 import type { FolderArchive } from '#core/spec/spec.ts'
 import { maxArchiveBytes, maxArchiveEntries } from '#core/spec/stored-files.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
-import { excludeRemedy, type LocalFile } from '#topology/local-files.ts'
-import { isBelow, readEntry, readInside } from '../base/user-file.ts'
+import { excludeRemedy } from '#topology/local-files.ts'
+import { isBelow, modeOf, openInside } from '../base/user-file.ts'
+import { ArchiveWriter, chunksOf } from './archive-writer.ts'
+
+export interface PackedFolder {
+  readonly archive: FolderArchive
+  /** `at`: the offset of the content in the archive. */
+  readonly entries: readonly (TarHeader & { readonly at: number })[]
+}
 
 /**
- * Returns the entries below `root`, without `.git`; null: it is no folder. `beside` is the topology's folder. Throws
- * ViolinError `refused`.
+ * Packs the entries below `root`, without `.git`; null: it is no folder. `beside` is the topology's folder. Throws
+ * ViolinError.
  */
-export function readFolder(root: string, beside: string, exclude: readonly string[]): FolderEntry[] | null {
+export function packFolder(root: string, beside: string, exclude: readonly string[]): PackedFolder | null {
   if (statSync(root, { throwIfNoEntry: false })?.isDirectory() !== true) return null
   const isExcluded = excludedBy(exclude)
-  const entries: FolderEntry[] = []
+  const writer = new ArchiveWriter()
+  const entries: PackedFolder['entries'][number][] = []
   let bytes = 0
-  const add = (entry: FolderEntry): void => {
-    if (entry.kind === 'file') bytes += entry.data.length
+  const add = (header: TarHeader, body?: Iterable<Uint8Array>): void => {
+    bytes += header.size
     if (bytes > maxArchiveBytes) throw refusal(`it has over ${maxArchiveBytes / 2 ** 20} MiB`)
-    if (entries.push(entry) > maxArchiveEntries)
+    if (entries.length === maxArchiveEntries)
       throw refusal(`it has over ${maxArchiveEntries} files, folders and links`)
+    entries.push({ ...header, at: writer.add(header, body) })
+  }
+  const addFile = (name: string, file: number): void => {
+    using opened = new DisposableStack()
+    const info = fstatSync(opened.adopt(file, closeSync))
+    if (!info.isFile()) throw new Error('not a regular file')
+    add({ kind: 'file', name, target: '', mode: modeOf(info), size: info.size }, chunksOf(file, info.size))
   }
   const walk = (folder: TreeFolder, above: string): void => {
     const listed = readdirSync(folder.path, { withFileTypes: true })
@@ -33,15 +48,15 @@ export function readFolder(root: string, beside: string, exclude: readonly strin
       if (found.name === '.git' || isExcluded(found.isDirectory() ? `${path}/` : path)) continue
       try {
         if (found.isDirectory()) {
-          add({ kind: 'folder', path })
+          add({ kind: 'folder', name: path, target: '', mode: 0o755, size: 0 })
           using below = folder.child(found.name)
           walk(below, `${path}/`)
         } else if (found.isSymbolicLink()) {
           const target = readlinkSync(folder.pathOf(found.name))
           const copy = copyOfLink(root, beside, { path, target }, isExcluded)
-          add(copy === null ? { kind: 'link', path, target } : { kind: 'file', path, ...copy })
-        } else if (found.isFile())
-          add({ kind: 'file', path, ...readEntry(folder, found.name, maxArchiveBytes) })
+          if (copy === null) add({ kind: 'link', name: path, target, mode: 0o755, size: 0 })
+          else addFile(path, copy)
+        } else if (found.isFile()) addFile(path, folder.openFile(found.name, constants.O_RDONLY))
         else throw new Error('not a regular file')
       } catch (error: unknown) {
         throw error instanceof ViolinError ? error : refusal(`${printable(path, 256)}: ${reasonOf(error)}`)
@@ -50,11 +65,11 @@ export function readFolder(root: string, beside: string, exclude: readonly strin
   }
   using top = TreeFolder.root(root)
   walk(top, '')
-  return entries
+  return { archive: writer.end(), entries }
 }
 
 /**
- * Returns the file that replaces a link which would dangle in the machine; null: it stays a link. A guest may have made the
+ * Opens the file that replaces a link which would dangle in the machine; null: it stays a link. A guest may have made the
  * link, so only files in `root` and in the topology's folder are copied.
  */
 function copyOfLink(
@@ -62,7 +77,7 @@ function copyOfLink(
   beside: string,
   { path, target }: { readonly path: string; readonly target: string },
   isExcluded: (path: string) => boolean
-): LocalFile | null {
+): number | null {
   const real = ignoring(['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'], () => realpathSync.native(join(root, path)))
   if (real === null || !statSync(real).isFile()) return null
   const realRoot = realpathSync.native(root)
@@ -71,38 +86,30 @@ function copyOfLink(
     const isReached = linked !== null && !linked.split('/').includes('.git')
     if (isReached || isExcluded(relative(realRoot, real))) return null
   }
-  return readInside(real, [root, beside], maxArchiveBytes)
+  return openInside(real, [root, beside])
 }
 
 /** Returns a note for a link to a folder beside the topology that the machine lacks, as in a workspace of npm; null: none. */
-export function danglingLinkNote(
-  root: string,
-  beside: string,
-  entries: readonly FolderEntry[]
-): string | null {
+export function danglingLinkNote(root: string, beside: string, entries: readonly TarHeader[]): string | null {
   const link = entries.find((entry) => {
-    if (entry.kind !== 'link' || linkedPath(entry.path, entry.target) !== null) return false
+    if (entry.kind !== 'link' || linkedPath(entry.name, entry.target) !== null) return false
     const real = ignoring(['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'], () =>
-      realpathSync.native(join(root, entry.path))
+      realpathSync.native(join(root, entry.name))
     )
     return real !== null && isBelow(real, realpathSync.native(beside))
   })
   if (link === undefined) return null
-  const path = printable(relative(beside, join(root, link.path)), 256)
+  const path = printable(relative(beside, join(root, link.name)), 256)
   return `the link ${path} may dangle in the machine; share a folder that also contains its target, and make the link relative`
 }
 
-export function packEntries(entries: readonly FolderEntry[]): FolderArchive {
-  const parts = entries.flatMap((entry): Uint8Array[] => {
-    const { kind, path: name } = entry
-    if (entry.kind !== 'file')
-      return [
-        tarHeader({ kind, name, target: entry.kind === 'link' ? entry.target : '', mode: 0o755, size: 0 })
-      ]
-    const size = entry.data.length
-    return [tarHeader({ kind, name, target: '', mode: entry.mode, size }), entry.data, tarPadding(size)]
+/** Returns the entries with their contents, which are then all in memory. */
+export function loadEntries({ archive, entries }: PackedFolder): FolderEntry[] {
+  const whole = archive.read === undefined ? archive.data : Buffer.concat([...archive.read()])
+  return entries.map(({ kind, name: path, target, mode, at, size }) => {
+    if (kind === 'file') return { kind, path, mode, data: whole.subarray(at, at + size) }
+    return kind === 'link' ? { kind, path, target } : { kind, path }
   })
-  return { data: Buffer.concat([...parts, tarEnd]), entries: entries.length }
 }
 
 function refusal(what: string): ViolinError {

@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
-import { type FolderEntry, listFiles } from '#core/files/folder-entries.ts'
+import { listFiles } from '#core/files/folder-entries.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import type { FolderArchive, Topology } from '#core/spec/spec.ts'
 import { isName } from '#core/base/name.ts'
@@ -42,7 +42,7 @@ import {
   readLabInput,
   readSource
 } from './import-source.ts'
-import { danglingLinkNote, packEntries, readFolder } from './pack-folder.ts'
+import { danglingLinkNote, loadEntries, type PackedFolder, packFolder } from './pack-folder.ts'
 import { type ConfirmOutside, UsedFiles } from './used-files.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
 import {
@@ -354,7 +354,7 @@ function importLab(source: string, labRoot: string | undefined): OpenedLab {
 export function readBeside(
   folder: string,
   used?: UsedFiles,
-  onFolder?: (local: string, entries: readonly FolderEntry[]) => void
+  onFolder?: (local: string, packed: PackedFolder) => void
 ): FilesBeside {
   const archives = new Map<string, FolderArchive | null>()
   const files = new Map<string, LocalFile>()
@@ -374,15 +374,16 @@ export function readBeside(
     return file
   }
   const pack = (local: string, exclude: readonly string[]): FolderArchive | null => {
-    const entries = readFolder(resolve(folder, local), folder, exclude)
-    if (entries === null) return null
+    const packed = packFolder(resolve(folder, local), folder, exclude)
+    if (packed === null) return null
+    const { archive, entries } = packed
     const real = realpathSync.native(resolve(folder, local))
     if (used !== undefined && !isBelow(real, used.folder))
-      for (const { kind, path } of entries) if (kind !== 'folder') used.addReal(join(real, path))
+      for (const { kind, name } of entries) if (kind !== 'folder') used.addReal(join(real, name))
     const note = danglingLinkNote(resolve(folder, local), folder, entries)
     if (note !== null) reportFileNote(note)
-    onFolder?.(local, entries)
-    return packEntries(entries)
+    onFolder?.(local, packed)
+    return archive
   }
   return {
     onNote: reportFileNote,
@@ -435,8 +436,8 @@ export function readTopologyAndFiles(
   onFile(path, data)
   const text = decodeText(data, path)
   const fullPath = (local: string): string => resolve(dirname(path), local)
-  const beside = readBeside(dirname(path), used, (local, entries) => {
-    for (const file of listFiles(entries).files) onFile(fullPath(local + file.path), file.data)
+  const beside = readBeside(dirname(path), used, (local, packed) => {
+    for (const file of listFiles(loadEntries(packed)).files) onFile(fullPath(local + file.path), file.data)
   })
   const readFile: ReadFile = (local, maxBytes) => {
     const file = beside.readFile(local, maxBytes)

@@ -112,6 +112,8 @@ export interface SharedFolder {
 /** A tar archive with the first files, folders and links of a shared folder. */
 export interface FolderArchive extends Pick<EntityFile, 'data' | 'stored'> {
   readonly entries: number
+  /** Only in a client: returns the bytes of an archive that is too large for `data`. It has `stored`, too. */
+  readonly read?: () => Iterable<Uint8Array>
   /** The patterns that it was packed without; absent: the topology has the short form. */
   readonly exclude?: readonly string[]
 }

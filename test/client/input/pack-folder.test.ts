@@ -1,12 +1,14 @@
 /** Folders of `shared:` on a disk: their links, `exclude:`, and the advice for `files:`. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
+import type { Service } from '#api/contract.ts'
 import { digestOf } from '#api/digest.ts'
-import { danglingLinkNote, packEntries, readFolder } from '#client/input/pack-folder.ts'
+import { uploadFiles } from '#api/file-upload.ts'
+import { danglingLinkNote, loadEntries, type PackedFolder, packFolder } from '#client/input/pack-folder.ts'
 import { readBeside, readTopology } from '#client/input/topology-file.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
@@ -25,6 +27,10 @@ function folderWith(entries: Readonly<Record<string, string>>): string {
     else writeFileSync(join(folder, path), text)
   }
   return folder
+}
+
+function pack(root: string, beside: string, exclude: readonly string[] = []): PackedFolder {
+  return packFolder(root, beside, exclude) ?? assert.fail()
 }
 
 const textOf = (machine: string): string => `name: t\nlans: {}\nhosts:\n  a: { ${machine} }\n`
@@ -49,7 +55,7 @@ test("a link becomes a copy only if it would dangle, and its file is in the topo
     'app/near': '>../beside',
     'app/secret': '>../../secret'
   })
-  const found = readFolder(join(folder, 'app'), folder, ['.env'])?.map((entry) =>
+  const found = loadEntries(pack(join(folder, 'app'), folder, ['.env'])).map((entry) =>
     entry.kind === 'file' ? `${entry.path}: ${Buffer.from(entry.data).toString()}` : entry.path
   )
   assert.deepEqual(found, [
@@ -68,7 +74,7 @@ test("a link becomes a copy only if it would dangle, and its file is in the topo
 test("a link to a folder beside the shared one gets a note, and a link to the system's files gets none", () => {
   const folder = folderWith({ 'lib/x': '', 'app/lib': '>../lib', 'other/sh': '>/bin/sh' })
   const noteOf = (name: string) =>
-    danglingLinkNote(join(folder, name), folder, readFolder(join(folder, name), folder, []) ?? [])
+    danglingLinkNote(join(folder, name), folder, pack(join(folder, name), folder).entries)
   assert.match(noteOf('app') ?? '', /^the link app\/lib may dangle/)
   assert.equal(noteOf('other'), null)
 })
@@ -77,8 +83,8 @@ test('`exclude:` matches names at any depth, and paths from the top', () => {
   const paths = ['a.log', 'b/.c.log', 'b/out/x', 'out', 'p/[id]', 'p/b/y']
   const folder = folderWith(Object.fromEntries(paths.map((path) => [path, ''])))
   const omittedBy = (pattern: string): string[] => {
-    const kept = readFolder(folder, folder, [pattern])?.map(({ path }) => path)
-    return paths.filter((path) => kept?.includes(path) === false)
+    const kept = pack(folder, folder, [pattern]).entries.map(({ name }) => name)
+    return paths.filter((path) => !kept.includes(path))
   }
   for (const [pattern, omitted] of Object.entries({
     '*.log': ['a.log', 'b/.c.log'],
@@ -111,12 +117,44 @@ test('`exclude:` has the ranges and escapes of .gitignore, and no comments', () 
 })
 
 test('the archive of the same entries never changes, because that would restart machines', () => {
-  const { data } = packEntries([
-    { kind: 'folder', path: 'a' },
-    { kind: 'file', path: `a/${'b'.repeat(100)}`, mode: 0o644, data: Buffer.from('b') },
-    { kind: 'link', path: 'c', target: 'a' }
-  ])
+  const folder = folderWith({ [`a/${'b'.repeat(100)}`]: 'b', c: '>a' })
+  const { data } = pack(folder, folder).archive
   assert.equal(digestOf(data), 'c658fb6e2af79516dda3d945c01f33213f434b64f0ebdc7f457bf65e0150934b')
+})
+
+test('a large folder is uploaded as it was when it was read', async () => {
+  const folder = folderWith({ 'app/large': 'start', 'app/small': 'small' })
+  truncateSync(join(folder, 'app/large'), 40 * 2 ** 20)
+  const topology = parse(folder, 'shared: { /app: app }')
+  writeFileSync(join(folder, 'app/small'), 'later')
+  const { hash, bytes } = topology.entities[0]?.shared?.[0]?.archive?.stored ?? assert.fail()
+  const received = Buffer.alloc(bytes)
+  const service = {
+    missingFiles: () => Promise.resolve([hash]),
+    putFiles: async ({ parts }) => {
+      for (const { at, data } of parts) received.set(data, at)
+      return {}
+    }
+  } as Pick<Service, 'missingFiles' | 'putFiles'>
+  await uploadFiles(service, topology)
+  assert.equal(digestOf(received), hash)
+  assert.equal(execFileSync('tar', ['-xOf', '-', 'small'], { input: received, encoding: 'utf8' }), 'small')
+})
+
+test('the memory for a folder does not grow with its size', () => {
+  const script = `
+    import { uploadFiles } from '#api/file-upload.ts'
+    import { readTopology } from '#client/input/topology-file.ts'
+    const service = { missingFiles: async ({ hashes }) => hashes, putFiles: () => new Promise(setImmediate) }
+    await uploadFiles(service, await readTopology(process.argv[1]))
+    console.log(process.resourceUsage().maxRSS / 1024)`
+  const [smallMiB = NaN, largeMiB = NaN] = [100, 400].map((sizeMiB) => {
+    const folder = folderWith({ 'net.violin.yaml': textOf('shared: { /app: app }'), 'app/large': '' })
+    truncateSync(join(folder, 'app/large'), sizeMiB * 2 ** 20)
+    const args = ['--input-type=module', '-e', script, folder]
+    return Number(execFileSync(process.execPath, args, { cwd: import.meta.dirname, encoding: 'utf8' }))
+  })
+  assert.ok(largeMiB < smallMiB + 150, `${smallMiB} MiB, and then ${largeMiB} MiB`)
 })
 
 test('a mistake in the long form has its place and a remedy', () => {
