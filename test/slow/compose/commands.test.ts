@@ -125,3 +125,14 @@ test('`plan` builds nothing', async () => {
   assert.match((await violin(['plan', folder])).stderr, /`up` gets planned-a:latest/)
   assert.doesNotMatch((await violin(['image', 'list'])).stdout, /planned/)
 })
+
+test('two `up` that import the same image at once both finish', async () => {
+  const text = 'services: { a: { build: ., image: "twin:test", command: sleep 9999, stop_signal: SIGKILL } }'
+  const names = ['left', 'right']
+  const files = { Dockerfile: 'FROM python:test\nCOPY note /note\n', note: 'built' }
+  await Promise.all(names.map((name) => violin(['up', project(name, text, files)])))
+  for (const name of names) {
+    assert.equal(await sh(`${name}/a`, 'cat /note'), 'built')
+    await violin(['down', name, '--yes'])
+  }
+})
