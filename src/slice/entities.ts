@@ -177,6 +177,7 @@ export class Entities {
     const namesChanged = !isDeepEqual([this.#names.rows, this.#names.multihomed], [names, multihomed])
     // Machines compare the lists by identity.
     if (namesChanged) this.#names = new ReachableNames(names, multihomed)
+    if (namesChanged) this.#ports.addresses.configure({ version, names, multihomed })
     // Each router compares the graph, which is quick while it is the same object.
     if (!isDeepEqual(this.#routeGraph, routeGraph)) this.#routeGraph = routeGraph
     this.#version = version

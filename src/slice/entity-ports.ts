@@ -1,8 +1,14 @@
 /** Connects the vNICs of machines to the ports of the forwarder. */
 import type { Mac } from '#core/base/ids.ts'
+import { parseIpv4 } from '#core/ip/ipv4.ts'
+import { parseIpv6 } from '#core/ip/ipv6.ts'
+import { withoutPrefixLength } from '#core/layout/addresses.ts'
+import { AddressChanges } from '#core/run/address-changes.ts'
 import { hasOffloads } from '#core/run/offload.ts'
+import { isMachine } from '#core/spec/drivers.ts'
 import type { SpecNic } from '#core/spec/spec.ts'
 import { lanMtu } from '#core/spec/words.ts'
+import { arpAnnouncement, neighbourAnnouncement } from '#frame/announcement.ts'
 import type { SliceEntity, SliceSpec } from './contract.ts'
 import type { EntityEntry, MachineRun } from './entity-state.ts'
 import type { Veths } from './flow-cache/veths.ts'
@@ -12,6 +18,9 @@ import type { MachineSetup } from './machines/contract.ts'
 import type { Hold } from './machines/hold.ts'
 import { toPortImpairment } from './port-impairment.ts'
 import type { TapRequest } from './tap-requests.ts'
+
+/** An announcement can be lost, as before a new slice has found the vSwitch. */
+const announcementDelaysMs = [0, 1_000, 3_000]
 
 export interface PortOptions {
   readonly macOf: (entity: string, nic: string) => Mac
@@ -23,6 +32,7 @@ export interface PortOptions {
   readonly setGroups: (port: number, groups: readonly number[] | null) => void
   /** Opens a port under a claim. */
   readonly claimPort: (port: number, claim: number) => void
+  readonly sendFromPort: (port: number, frame: Uint8Array) => void
   readonly removePort: (port: number) => void
   readonly tap: (request: TapRequest) => Promise<number>
   /** Absent: all vNICs of `netns` machines are TAPs. */
@@ -34,6 +44,7 @@ export class EntityPorts {
   readonly isUp: Map<number, boolean> = new Map()
   /** As in {@link SliceSpec}. A change applies at the next call of {@link setLinks}. */
   paths: NonNullable<SliceSpec['paths']> = {}
+  readonly addresses: AddressChanges = new AddressChanges()
   readonly #options: PortOptions
   readonly #hold: Hold
   readonly #veths = new Map<number, VethSource>()
@@ -139,10 +150,24 @@ export class EntityPorts {
     const claim = entry.desired?.claim ?? run.spec.claim
     if (entry.superseded !== null) return
     for (const port of run.ports.values()) this.#options.claimPort(port, claim)
+    if (isMachine(run.spec) && entry.state !== 'stopped') this.#announce(run)
     this.checkRawReaders(
       [...run.ports.values()].filter((port) => this.#offloaded.get(port)?.hasReader === null),
       true
     )
+  }
+
+  /** The guest's kernel could announce only before its ports open, and would do that at every start. */
+  #announce({ spec, ports }: MachineRun): void {
+    for (const nic of spec.nics) {
+      const port = ports.get(nic.name)
+      for (const ip of nic.ips.map(withoutPrefixLength)) {
+        if (port === undefined || !this.addresses.takeAnnouncement(spec.name, ip)) continue
+        const frame = announcementOf(this.#options.macOf(spec.name, nic.name), ip, spec.kind === 'router')
+        for (const ms of announcementDelaysMs)
+          setTimeout(() => this.#options.sendFromPort(port, frame), ms).unref()
+      }
+    }
   }
 
   macsOf({ name, nics }: SliceEntity): Map<string, Mac> {
@@ -164,4 +189,14 @@ export class EntityPorts {
     this.#options.removePort(port)
     if (veth !== undefined) this.#options.veths?.delete(veth)
   }
+}
+
+function announcementOf(mac: Mac, ip: string, isRouter: boolean): Uint8Array {
+  const bytesOf = (value: number | bigint, length: number): Uint8Array =>
+    Uint8Array.fromHex(value.toString(16).padStart(2 * length, '0'))
+  const source = Uint8Array.fromHex(mac.replaceAll(':', ''))
+  const ipv4 = parseIpv4(ip)
+  return ipv4 === null
+    ? neighbourAnnouncement(source, bytesOf(parseIpv6(ip) ?? 0, 16), isRouter)
+    : arpAnnouncement(source, bytesOf(ipv4, 4))
 }

@@ -220,6 +220,7 @@ export class Slice {
       setRawReader: (port, isPresent) => this.#forwarder.setRawReader(port, isPresent),
       setGroups: (port, groups) => this.#forwarder.setGroups(port, groups),
       claimPort: (port, claim) => this.#forwarder.claimPort(port, claim),
+      sendFromPort: (port, frame) => this.#forwarder.sendFromPort(port, frame),
       removePort: (port) => this.#forwarder.removePort(port),
       tap: (request) => this.#tapRequests.request(request),
       veths: this.#veths,

@@ -60,6 +60,7 @@ function slice(moved: string | null = null) {
     setRawReader: unused,
     setGroups: unused,
     claimPort: unused,
+    sendFromPort: unused,
     removePort: unused,
     tap: unused,
     sysfs: unused,

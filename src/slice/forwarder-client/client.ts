@@ -189,6 +189,12 @@ export class ForwarderClient {
     this.#post(command.lan, { kind: 'port-claim', port, claim })
   }
 
+  /** Forwards a frame as if the machine of a port had sent it. */
+  sendFromPort(port: number, frame: Uint8Array): void {
+    const command = this.#ports.get(port)
+    if (command !== undefined) this.#post(command.lan, { kind: 'port-send', port, frame })
+  }
+
   /** Changes the impairments of a port's link. */
   setImpairment(port: number, link: PortImpairment | null): void {
     const command = this.#ports.get(port)

@@ -257,6 +257,8 @@ export class ForwarderLoop implements DescriptorWatcher {
         return this.#addPort(command)
       case 'port-claim':
         return this.#openPort(command.port, command.claim)
+      case 'port-send':
+        return this.#pings.sendFrame(command.port, command.frame)
       case 'port-link':
         return this.#ports.setLink(command.port, command.link, this.#now)
       case 'port-interface':

@@ -42,9 +42,7 @@ async function interruptAndRestart(command: readonly string[], kill: Kill): Prom
 
 const client = `trap exit INT
 while sleep 0.2; do
-  # A renamed service has a new MAC address.
-  timeout 3 psql -qAtc 'insert into rows values (gen_random_uuid()) returning id' >>/client/acknowledged ||
-    busybox ip neigh flush dev eth0
+  timeout 3 psql -qAtc 'insert into rows values (gen_random_uuid()) returning id' >>/client/acknowledged
 done
 `
 

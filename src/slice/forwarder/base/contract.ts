@@ -147,6 +147,8 @@ export type Command =
       /** An earlier worker has had a `port-reader` for it. */
       readonly reportsReaders?: true
     }
+  /** Forwards a frame as if the machine of the port had sent it. */
+  | { readonly kind: 'port-send'; readonly port: number; readonly frame: Uint8Array }
   /** Opens a closed port, or raises the claim of an open one. */
   | { readonly kind: 'port-claim'; readonly port: number; readonly claim: number }
   /** Changes the impairments of a port's link; null: none. */

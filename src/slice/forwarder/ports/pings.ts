@@ -1,4 +1,4 @@
-/** Sends and answers the frames of `violin ping` (frame/ping.ts) for the ports of a worker. */
+/** Sends and answers the frames of `violin ping` (frame/ping.ts) for the ports of a worker, and sends their announcements. */
 import type { HostKey } from '#core/base/ids.ts'
 import { isGroup, macHigh, macNumber } from '#frame/ethernet.ts'
 import { offloadHeaderBytes } from '#frame/offload.ts'
@@ -75,6 +75,15 @@ export class WorkerPings {
   sendReplies(): void {
     if (this.#replies.length === 0) return
     for (const { entry, ping } of this.#replies.splice(0)) this.#send(entry, ping)
+  }
+
+  sendFrame(port: number, frame: Uint8Array): void {
+    const entry = this.#ports.get(port)
+    if (entry === undefined || entry.claim === null || isDown(entry)) return
+    const { memory, arenaAt } = this.#buffers
+    const at = arenaAt + offloadHeaderBytes
+    memory.bytes.fill(0, arenaAt, at).set(frame, at)
+    this.#fromPort(entry, at, frame.length)
   }
 
   /** Uses the area for frames from ports, which is free between their batches. */
