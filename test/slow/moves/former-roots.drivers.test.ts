@@ -22,7 +22,6 @@ after(() => lab[Symbol.asyncDispose]())
 const home = lab.host('p1')
 const other = lab.host('p2')
 const { api } = clientOf(home)
-const notice = /moved the changed files of net\/m to the trash/
 
 function topology(words: string, peer: string = 'peer'): string {
   return `
@@ -64,7 +63,13 @@ async function restore(id: string | undefined): Promise<Record<string, string>> 
   )
 }
 
-const restoreLast = async (): Promise<Record<string, string>> => restore((await itemIds()).at(-1))
+/** Runs a command, and restores the item that it adds. A command waits only for a short time, which a busy guest can exceed. */
+async function savedBy(line: string, input: string = ''): Promise<Record<string, string>> {
+  const former = await itemIds()
+  await run(line, input)
+  const isNew = (id: string): boolean => !former.includes(id)
+  return restore((await until('the item', itemIds, (ids) => ids.some(isNew))).find(isNew))
+}
 
 for (const driver of testedDrivers) {
   for (const image of ['tiny', 'router'])
@@ -86,27 +91,23 @@ for (const driver of testedDrivers) {
 
       await shell(`printf new >/srv/old; touch -d 2001-01-01 /srv/old; echo secret >/run/key
         mkdir -p /mnt/memory; mount -t tmpfs none /mnt/memory; echo secret >/mnt/memory/key`)
-      assert.match(await run('restart net/m'), notice)
-      assert.deepEqual(await restoreLast(), { begun: 'start', old: 'new' })
+      assert.deepEqual(await savedBy('restart net/m'), { begun: 'start', old: 'new' })
 
       await shell('[ ! -e /srv/old ]; printf edited >/srv/begun')
       const changed = topology(`${words}, env: { A: b }`, 'renamed')
       assert.match(await run('plan -', changed), /changed: env; its changed files go to the trash/)
-      assert.match(await run('apply - --yes', changed), notice)
-      assert.deepEqual(await restoreLast(), { begun: 'edited' })
+      assert.deepEqual(await savedBy('apply - --yes', changed), { begun: 'edited' })
 
       // The slice of that host ends with its only machine.
       await shell('printf last >/srv/begun')
-      assert.match(await run('stop net/m'), notice)
-      assert.deepEqual(await restoreLast(), { begun: 'last' })
+      assert.deepEqual(await savedBy('stop net/m'), { begun: 'last' })
       assert.equal((await itemIds()).length, 3)
     })
 
   test(`the last write of a program is saved, and \`down\` saves nothing: ${driver}`, async (t) => {
     const program = `mkdir -p /srv; trap 'printf bye >/srv/last; exit' TERM; while :; do sleep 0.1; done`
     await start(t, topology(`on: p1, driver: ${driver}, command: [sh, -c, "${program}"]`))
-    await run('restart net/m')
-    assert.deepEqual(await restoreLast(), { last: 'bye' })
+    assert.deepEqual(await savedBy('restart net/m'), { last: 'bye' })
     assert.doesNotMatch(await run('delete net --yes'), /trash/)
     assert.equal((await itemIds()).length, 1)
     assert.deepEqual(globSync(join(home.folder, 'kept/*')), [])
@@ -118,10 +119,18 @@ for (const driver of testedDrivers) {
     await shell('mkdir -p /srv; printf moved >/srv/file')
     await apply(home, topology(`on: p2, driver: ${driver}`))
     assert.deepEqual(await itemIds(), [])
-    await run('restart net/m')
-    assert.deepEqual(await restoreLast(), { file: 'moved' })
+    assert.deepEqual(await savedBy('restart net/m'), { file: 'moved' })
   })
 }
+
+test('`restart`, `up` and `stop` report the item', async (t) => {
+  await start(t, topology('on: p2, driver: netns'))
+  for (const line of ['restart net/m', 'apply - --yes', 'stop net/m']) {
+    await shell('touch /root/work')
+    const output = await run(line, topology('on: p2, driver: netns, env: { A: b }'))
+    assert.match(output, /moved the changed files of net\/m to the trash/)
+  }
+})
 
 test('the start of a router saves nothing', async (t) => {
   const routers = testedDrivers.map(
@@ -134,7 +143,7 @@ test('the start of a router saves nothing', async (t) => {
     (text) => text.includes('Full'),
     60_000
   )
-  await run('stop net --yes')
+  await run('restart net --yes')
   assert.deepEqual(await itemIds(), [])
 })
 
