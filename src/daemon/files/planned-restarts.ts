@@ -51,7 +51,7 @@ export class PlannedRestarts {
   /** Returns why a running machine must stay as it is; null: it can get `desired`. Starts the copy if it needs one. */
   waitsFor(violin: ViolinView, desired: MachineSpec, { id: run, keptSince }: EntityRun): string | null {
     const key = `${violin.id} ${desired.name}`
-    const usesCopy = desired.snapshotSeconds !== undefined || acceptsSeed(desired)
+    const usesCopy = hasCopies(desired) || acceptsSeed(desired)
     if (!usesCopy || keptSince !== undefined || !this.#needsCopy(violin.id, desired, run)) {
       this.#restarts.delete(key)
       return null
