@@ -1,5 +1,5 @@
 /**
- * Writes tar archives in the format of GNU, without times and owners. The hash of an archive names a host's copy of a shared
+ * Writes tar archives in the format of GNU, by default without times and owners. The hash of an archive names a host's copy of a shared
  * folder, so the same entries must give the same bytes in every release.
  */
 import type { TarEntry } from './tar.ts'
@@ -9,7 +9,10 @@ const blockBytes = 512
 const nameBytes = 100
 const typeFlags = { file: '0', link: '2', folder: '5' } as const
 
-export interface TarHeader extends Pick<TarEntry, 'name' | 'target' | 'mode' | 'size'> {
+export interface TarHeader
+  extends
+    Pick<TarEntry, 'name' | 'target' | 'mode' | 'size'>,
+    Partial<Pick<TarEntry, 'uid' | 'gid' | 'modified'>> {
   readonly kind: keyof typeof typeFlags
 }
 
@@ -17,11 +20,12 @@ export interface TarHeader extends Pick<TarEntry, 'name' | 'target' | 'mode' | '
 export const tarEnd: Uint8Array = new Uint8Array(2 * blockBytes)
 
 /** Returns the blocks before the body of an entry. */
-export function tarHeader({ kind, name, target, mode, size }: TarHeader): Buffer {
+export function tarHeader(header: TarHeader): Buffer {
+  const { kind, name, target } = header
   return Buffer.concat([
     ...longName('K', target),
     ...longName('L', name),
-    headerBlock(typeFlags[kind], name, target, mode, size)
+    headerBlock(typeFlags[kind], header)
   ])
 }
 
@@ -33,22 +37,29 @@ export function tarPadding(size: number): Uint8Array {
 function longName(type: string, name: string): Uint8Array[] {
   if (Buffer.byteLength(name) < nameBytes) return []
   const body = Buffer.from(`${name}\0`)
-  return [headerBlock(type, '././@LongLink', '', 0, body.length), body, tarPadding(body.length)]
+  return [
+    headerBlock(type, { name: '././@LongLink', target: '', mode: 0, size: body.length }),
+    body,
+    tarPadding(body.length)
+  ]
 }
 
-function headerBlock(type: string, name: string, target: string, mode: number, size: number): Buffer {
+function headerBlock(type: string, header: Omit<TarHeader, 'kind'>): Buffer {
+  const { name, target, mode, size, uid = 0, gid = 0, modified = 0 } = header
   const block = Buffer.alloc(blockBytes)
   const writeOctal = (value: number, at: number, length: number): void => {
-    block.write(`${value.toString(8).padStart(length - 1, '0')}\0`, at)
+    if (value < 8 ** (length - 1))
+      return void block.write(`${value.toString(8).padStart(length - 1, '0')}\0`, at)
+    // GNU's binary form, for ids above two million.
+    block.writeUInt8(0x80, at)
+    block.writeUIntBE(value, at + length - 6, 6)
   }
   block.write(name, 0, nameBytes)
   writeOctal(mode, 100, 8)
-  // The owner and the group.
-  writeOctal(0, 108, 8)
-  writeOctal(0, 116, 8)
+  writeOctal(uid, 108, 8)
+  writeOctal(gid, 116, 8)
   writeOctal(size, 124, 12)
-  // The time.
-  writeOctal(0, 136, 12)
+  writeOctal(modified, 136, 12)
   block.write(type, 156)
   block.write(target, 157, nameBytes)
   block.write('ustar  ', 257)
