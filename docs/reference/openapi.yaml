@@ -1635,6 +1635,9 @@ paths:
                           anyOf:
                             - type: string
                             - type: "null"
+                      isTemporary:
+                        description: A temporary host gives its machines only copies.
+                        const: true
         4XX:
           $ref: "#/components/responses/Failed"
   /removeVolumes:
@@ -5980,6 +5983,8 @@ components:
                       maxLength: 4096
                     name:
                       type: string
+                    mirror:
+                      type: string
                   required:
                     - path
                   additionalProperties: false
@@ -6201,6 +6206,19 @@ components:
           required:
             - folder
             - sources
+          additionalProperties: false
+        ownMirrors:
+          type: object
+          properties:
+            stateFolder:
+              type: string
+            volumes:
+              type: array
+              items:
+                type: string
+          required:
+            - stateFolder
+            - volumes
           additionalProperties: false
         checks:
           $ref: "#/components/schemas/Checks"

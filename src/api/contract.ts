@@ -236,7 +236,7 @@ export interface Service extends ClassService, DeviceService, TrashService, Volu
   /** Returns the topology of a VIOLIN of this host's owner. Applied unchanged, it changes nothing. */
   topology(request: {
     readonly name: string
-    /** Permits the field `ownLab` in the result. */
+    /** Permits the fields `ownLab` and `ownMirrors` in the result. */
     readonly withOwnLab?: boolean
   }): Promise<Topology>
   /** Lists the VIOLINs that this host knows. */

@@ -173,7 +173,13 @@ const topologyParts = {
           .exactOptional(),
         keep: z.literal(keepValues).exactOptional(),
         volumes: z
-          .array(z.strictObject({ path, name: z.string().refine(isVolumeName).exactOptional() }))
+          .array(
+            z.strictObject({
+              path,
+              name: z.string().refine(isVolumeName).exactOptional(),
+              mirror: bindFolder.exactOptional()
+            })
+          )
           .min(1)
           .max(maxVolumes)
           .exactOptional(),
@@ -213,6 +219,7 @@ export const topology: z.ZodType<Topology> = z.strictObject({
   hidesValues: z.literal(true).exactOptional(),
   labFolder: z.string().min(1).max(4_096).exactOptional(),
   ownLab: z.strictObject({ folder: z.string(), sources: z.array(z.string()) }).exactOptional(),
+  ownMirrors: z.strictObject({ stateFolder: z.string(), volumes: z.array(z.string()) }).exactOptional(),
   checks: checks.exactOptional(),
   chosenHosts: z.array(name).max(10_000).exactOptional(),
   among: z.array(name).min(1).max(10_000).exactOptional(),

@@ -23,7 +23,9 @@ export interface VolumeService {
   /** Moves a volume that no machine mounts to the trash. Without `name`, moves all such volumes of the VIOLIN. */
   removeVolumes(request: { readonly violin: string; readonly name?: string }): AsyncIterable<Progress>
   /** Returns for each folder why this host cannot mount it in a machine; null: it can. Refuses the host's own folder. */
-  checkBinds(request: {
-    readonly folders: readonly string[]
-  }): Promise<{ readonly problems: readonly (string | null)[] }>
+  checkBinds(request: { readonly folders: readonly string[] }): Promise<{
+    readonly problems: readonly (string | null)[]
+    /** A temporary host gives its machines only copies. */
+    readonly isTemporary?: true
+  }>
 }

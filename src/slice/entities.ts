@@ -31,7 +31,6 @@ import { redactOutput } from '#core/base/secrets.ts'
 import { ReachableNames } from '#core/routing/reachable-names.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { FreezeRequest, PauseRequest, SessionRequest } from '#core/base/session.ts'
-import { mirroredFoldersOf } from '#core/files/mirrored-folders.ts'
 import { type DriverName, driverTraits, isMachine, isNamespace } from '#core/spec/drivers.ts'
 import { keptName, type SharedFolder } from '#core/spec/spec.ts'
 import type { RestartPolicy } from '#core/spec/words.ts'
@@ -51,7 +50,7 @@ import { OutgoingCopies } from './copies/outgoing.ts'
 import { LogRing } from './logs/log-ring.ts'
 import { MachineOutput } from './logs/machine-output.ts'
 import { Hold } from './machines/hold.ts'
-import { MirrorWait } from './machines/binds/mirror-wait.ts'
+import { hasMirrors, MirrorWait } from './machines/binds/mirror-wait.ts'
 import type { OpenFolder, SharedFolders } from './machines/shared-folders.ts'
 import { RunHealth } from './run-health.ts'
 import { sharedName } from './shared-name.ts'
@@ -455,7 +454,7 @@ export class Entities {
     const hasRootOnDisk = await this.#hasRootOnDisk(spec)
     const saved = await this.hold.takeSaved(spec)
     const binds = lacksIds ? null : await openBindStore(options.kept, spec, this.#keptMiB, saved)
-    const hasMirror = this.#waitsForMirror && saved === undefined && mirroredFoldersOf(spec).length > 0
+    const hasMirror = this.#waitsForMirror && saved === undefined && hasMirrors(spec)
     const beforePrograms = hasMirror ? () => this.#waitForMirror(entry, run) : undefined
     const run: MachineRun = this.#launch(entry, spec, saved, (setup) =>
       start({ ...setup, ...places, binds: bound, bindStore: binds?.path, beforePrograms })

@@ -22,9 +22,6 @@ export function sharedNameOf(identity: string): string {
   return `_shared-${digestOf(identity)}`
 }
 
-/** The folder in a volume that machines mount. Their copies for a new volume are beside it (machines/mounts.sh). */
-export const volumeData = 'data'
-
 const bindStorePrefix = '_binds-'
 
 const storeNames = new WeakMap<SpecEntity, string | null>()

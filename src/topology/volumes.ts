@@ -16,8 +16,12 @@ const volumeName = z
     (name) => name === '' || isVolumeName(name) || isBindFolder(name),
     `is not a name of a volume: use up to ${maxVolumeName} letters, digits, \`_\`, \`.\` and \`-\``
   )
+const mirroredVolume = z.strictObject({
+  name: z.string().refine(isVolumeName, 'is not a name of a volume'),
+  mirror: z.string().refine(isBindFolder, 'is not an absolute path')
+})
 const volumeMap = z
-  .record(z.string(), volumeName.nullable())
+  .record(z.string(), z.union([volumeName.nullable(), mirroredVolume]))
   .refine((all) => Object.keys(all).length <= maxVolumes, `has more than ${maxVolumes} entries`)
 const folderList = (wordSchemas(containerWords)['volumes'] as z.ZodExactOptional<z.ZodUnion>).unwrap()
 
@@ -34,7 +38,7 @@ export const storageSchemas: { readonly keep: z.ZodType<false | Keep>; readonly 
     .exactOptional()
     .meta({
       description:
-        'Path inside the machine → name of a volume, or "" for an anonymous one. An absolute path stands for a bind of a Compose file. A list of paths only creates folders'
+        'Path inside the machine → name of a volume, or "" for an anonymous one. An absolute path, or `name:` with `mirror:`, stands for a bind of a Compose file. A list of paths only creates folders'
     })
 }
 
@@ -61,7 +65,7 @@ export function readMounts(
   { shared = [], container }: Pick<TopologyEntity, 'shared' | 'container'>
 ): { readonly [Field in 'keep' | 'volumes' | 'binds']: TopologyEntity[Field] } {
   const entries = hasVolumeMap(settings)
-    ? Object.entries(settings.volumes as Record<string, string | null>)
+    ? Object.entries(settings.volumes as Record<string, string | null | z.infer<typeof mirroredVolume>>)
     : []
   if (entries.length > 0 && settings.keep === false)
     throw source.errorAt([...path, 'keep'], 'a machine with volumes needs `keep:`', 'omit `keep: false`')
@@ -74,7 +78,8 @@ export function readMounts(
       throw source.errorAt(at, `nothing can be mounted at ${JSON.stringify(inside)}`, mountPointRemedy, 'key')
     if (others.some((other) => other.path === inside))
       throw source.errorAt(at, `${inside} also has a shared folder or a tmpfs`, 'remove one of them', 'key')
-    if (name?.startsWith('/') === true) binds.push({ path: inside, folder: name })
+    if (typeof name === 'object' && name !== null) volumes.push({ path: inside, ...name })
+    else if (name?.startsWith('/') === true) binds.push({ path: inside, folder: name })
     else volumes.push(name ? { path: inside, name } : { path: inside })
   }
   return {

@@ -3,7 +3,7 @@
  * folder get an archive, and unpack it when they start.
  */
 import { PassThrough } from 'node:stream'
-import { maxFetchMs } from '#client/lab-folder/guest-folder.ts'
+import { maxFetchMs } from '#client/lab-folder/guest-shell.ts'
 import { busyboxFirst } from '#core/files/lab-paths.ts'
 import { runSession } from '#client/streams/session.ts'
 import { ViolinError } from '#core/base/errors.ts'

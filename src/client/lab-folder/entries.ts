@@ -1,11 +1,13 @@
 /** The state of one side of a shared folder: the lab's folder, or the copy of a host. Paths begin with `/`. */
-import { createHash } from 'node:crypto'
+import { createHash, hash } from 'node:crypto'
+import { constants } from 'node:fs'
 import { hostname } from 'node:os'
+import { specLimits } from '#core/spec/limits.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { isEntityPath, maxFilesBytes, parentFolders } from '#core/spec/stored-files.ts'
 import { ownPrefix } from '#core/files/lab-paths.ts'
 
-/** The version of every folder. That of a file is the hash of its content, with `x` if it is executable. */
+/** The version of every folder in a lab. That of a file is the hash of its content, with `x` if it is executable. */
 export const folderVersion = 'folder'
 
 /** The versions that both sides had after the last pass. */
@@ -24,8 +26,54 @@ export interface Entry {
 
 export type Entries = ReadonlyMap<string, Entry>
 
-/** Some file systems count only whole seconds, so a second write within this time can leave a stamp unchanged. */
-const settleMs = 1_100
+/** A file, a link with its target, or a folder without data. */
+export interface Content {
+  readonly data: Uint8Array
+  /** With the type. */
+  readonly mode: number
+  /** Seconds since 1970. */
+  readonly modified: number
+}
+
+/** Says what a mirror carries. */
+export interface Versioning {
+  readonly maxPathLength: number
+  /** Returns whether entries of this type have a content that is copied. */
+  hasContent(mode: number): boolean
+  folderVersionOf(mode: number): string
+  versionOf(content: Pick<Content, 'data' | 'mode'>): string
+}
+
+/** The first files of a lab come from its record, which has neither links nor exact modes. */
+export const labVersions: Versioning = {
+  maxPathLength: specLimits.path,
+  hasContent: (mode) => (mode & constants.S_IFMT) === constants.S_IFREG,
+  folderVersionOf: () => folderVersion,
+  versionOf: (content) => (isFolderMode(content.mode) ? folderVersion : versionOf(content))
+}
+
+export const exactVersions: Versioning = {
+  maxPathLength: 2_048,
+  hasContent: (mode) => labVersions.hasContent(mode) || isLinkMode(mode),
+  folderVersionOf: (mode) => `${folderVersion}-${carriedMode(mode).toString(8)}`,
+  versionOf({ data, mode }) {
+    if (isFolderMode(mode)) return exactVersions.folderVersionOf(mode)
+    return `${hash('sha256', data).slice(0, 32)}-${isLinkMode(mode) ? 'link' : carriedMode(mode).toString(8)}`
+  }
+}
+
+/** Returns the permissions without set-ID bits, and with those that the mirror needs itself. */
+export function carriedMode(mode: number): number {
+  return (mode & 0o777) | (isFolderMode(mode) ? 0o700 : 0o400)
+}
+
+export function isFolderMode(mode: number): boolean {
+  return (mode & constants.S_IFMT) === constants.S_IFDIR
+}
+
+export function isLinkMode(mode: number): boolean {
+  return (mode & constants.S_IFMT) === constants.S_IFLNK
+}
 
 export function hashOf({ data, stored }: Pick<EntityFile, 'data' | 'stored'>): string {
   return stored?.hash ?? createHash('sha256').update(data).digest('hex')
@@ -44,8 +92,13 @@ export function baseOf(files: readonly EntityFile[]): Base {
   ])
 }
 
+export function isFolderVersion(version: string | null | undefined): boolean {
+  return version?.startsWith(folderVersion) === true
+}
+
+/** A link counts as a file. */
 export function isFileVersion(version: string | null | undefined): boolean {
-  return version != null && version !== folderVersion
+  return version != null && !isFolderVersion(version)
 }
 
 /** Returns the file in a copy in which releases before 0.6.0 stored its base for a lab's folder. */
@@ -58,15 +111,15 @@ export function isOwnFile(path: string): boolean {
 }
 
 /** The settings in `.git` can run programs. */
-export function isCopied(path: string): boolean {
-  return isEntityPath(path) && !isOwnFile(path) && !/\/\.git(?:\/|$)/i.test(path)
+export function isCopied(path: string, { maxPathLength }: Versioning = exactVersions): boolean {
+  return isEntityPath(path, maxPathLength) && !isOwnFile(path) && !/\/\.git(?:\/|$)/i.test(path)
 }
 
 /** Returns whether a path is, or is below, an entry that is not copied. */
 export function isBlocked(entries: Entries, path: string): boolean {
-  return [...parentFolders(path.slice(1)), path.slice(1)].some(
-    (one) => entries.get(`/${one}`)?.version === null
-  )
+  for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1))
+    if (entries.get(path.slice(0, end))?.version === null) return true
+  return false
 }
 
 /** Returns the paths of the largest files, without which the others fit the limit of a lab. */
@@ -74,29 +127,4 @@ export function oversized(entries: Entries): Set<string> {
   let bytes = 0
   const sorted = [...entries].toSorted(([, a], [, b]) => a.size - b.size)
   return new Set(sorted.flatMap(([path, { size }]) => ((bytes += size) > maxFilesBytes ? path : [])))
-}
-
-/** Remembers versions by stamps, so that a pass reads only the files that changed. */
-export class KnownVersions {
-  readonly #files = new Map<string, { stamp: string; version: string; sinceMs: number; readMs: number }>()
-
-  get(path: string, stamp: string): string | undefined {
-    const known = this.#files.get(path)
-    return known?.stamp === stamp && known.readMs - known.sinceMs > settleMs ? known.version : undefined
-  }
-
-  /** `readMs`: a time of `performance.now` before the file was read. */
-  set(path: string, stamp: string, version: string, readMs: number): void {
-    const known = this.#files.get(path)
-    const sinceMs = known?.stamp === stamp ? known.sinceMs : performance.now()
-    this.#files.set(path, { stamp, version, sinceMs, readMs })
-  }
-
-  forget(paths: Iterable<string>): void {
-    for (const path of paths) this.#files.delete(path)
-  }
-
-  keepOnly(entries: Entries): void {
-    for (const path of this.#files.keys()) if (!entries.has(path)) this.#files.delete(path)
-  }
 }

@@ -2,7 +2,7 @@
 import { closeSync, constants, openSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 import { tryLock } from '#process/file-lock.ts'
-import { maxFetchMs } from './guest-folder.ts'
+import { maxFetchMs } from './guest-shell.ts'
 
 const lockPollMs = 50
 

@@ -1,62 +1,44 @@
-/** Mirrors a folder of machines in the lab's folder, and sends the user's edits to them. */
+/** Mirrors a folder of machines in the folder of a lab or a Compose project, and sends the user's edits to them. */
 import { setMaxListeners } from 'node:events'
 import { existsSync } from 'node:fs'
+import { relative } from 'node:path'
 import { addAbortSignal } from 'node:stream'
 import type { Service } from '#api/contract.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
 import { reasonOf } from '#core/base/errors.ts'
-import { databaseOf, judgeEdits, lostJournals, withJournals } from '#core/files/edit-conflicts.ts'
-import type { EntityFile } from '#core/spec/spec.ts'
-import { maxFilesBytes } from '#core/spec/stored-files.ts'
-import { syncPath } from '#process/durable.ts'
+import {
+  databaseOf,
+  judgeEdits,
+  lostJournals,
+  type Verdict,
+  withJournals
+} from '#core/files/edit-conflicts.ts'
+import type { Scope } from '#core/files/pass-scopes.ts'
+import { isBelow } from '../base/user-file.ts'
+import type { Copy, Mount, Pass } from './contract.ts'
 import { baseAfterInterruption, type CopyState, CopyStateFile } from './copy-state.ts'
 import { type Base, baseOf, type Entry, formerBasePath, isCopied } from './entries.ts'
 import { Freezes } from './freezes.ts'
-import { GuestFolder, type GuestState, type Mount } from './guest-folder.ts'
+import { GuestFolder, type GuestState } from './guest-folder.ts'
+import { KnownVersions } from './known-versions.ts'
 import { LocalFolder, type LocalState } from './local-folder.ts'
-import { changesOf, findEdits, type Merged, mergeFolder, mergeReadOnly } from './merge.ts'
+import { changesOf, findEdits, type Merged, mergeFolder, mergeReadOnly, replaceFiles } from './merge.ts'
+import { baseIn, PartialPasses, withPart } from './partial-passes.ts'
+import { reportOf } from './pass-report.ts'
 import { send } from './send-edits.ts'
 
 const parallelSearches = 8
-const parallelFlushes = 16
 /** Pause before an edit that did not arrive is tried again, because each try freezes the machines. */
 const retryEditMs = 60_000
 
-/** A host's copy of a shared folder. */
-export interface Copy extends Mount {
-  /** Names the file with its state. It stays the same when the copy moves with its machine. */
-  readonly id: string
-  /** The ids that it may have had before it got its second machine, or lost that one. */
-  readonly formerIds?: readonly string[]
-  /** Differs for another start of its machine. */
-  readonly run?: unknown
-  /** Its path in the lab's folder. */
-  readonly source: string
-  /** The files with which it began. */
-  readonly first: readonly EntityFile[]
-  /** The other running machines that have this copy. */
-  readonly sharers?: readonly Mount[]
-  /** Other copies write to the same folder of the lab. */
-  readonly hasSiblings?: boolean
-  /** Its machines are frozen, and the pass must leave one instant of their files. */
-  readonly isExact?: boolean
-  /** The programs of its machine wait for this pass. */
-  readonly isStarting?: boolean
-  /** A machine has started with it because no mirror answered. */
-  readonly startedUnfilled?: boolean
-}
-
-export interface Pass {
-  /** Files of the lab's folder that were written or removed. */
-  readonly changed: readonly string[]
-  /** Reasons why a part was not copied. */
-  readonly skipped: readonly string[]
-  /** False: a plain file of the machines is missing in the lab's folder. */
-  readonly isComplete: boolean
-  /** Of an exact pass: databases that a program changed in the lab's folder while their files arrived one by one. */
-  readonly torn?: readonly string[]
-  /** Why the mirror stays behind, without the names of files; absent: it does not. */
-  readonly trouble?: string
+/** Both sides at the start of a pass. */
+interface Sides {
+  /** Null: the pass covers the whole folder. */
+  readonly scope: Scope | null
+  readonly ours: LocalState
+  readonly listed: GuestState
+  /** Reads the machine's side again, and these files even if they seem unchanged. */
+  readonly read: (fresh: readonly string[]) => Promise<GuestState>
 }
 
 interface Outcome {
@@ -73,9 +55,11 @@ export class FolderSync {
   readonly #service: Pick<Service, 'session'>
   #interruption = new AbortController()
   #locals = new Map<string, LocalFolder>()
+  #caches = new Map<string, KnownVersions>()
+  readonly #parts = new Map<string, PartialPasses>()
   readonly #guests = new Map<string, GuestFolder>()
   readonly #states = new Map<string, CopyStateFile>()
-  /** Read-only copies that still have their first files, with their run. They need no session until the user changes a file. */
+  /** Read-only copies that have the user's files, with their run. They need no session until the user changes a file. */
   readonly #idle = new Map<GuestFolder, unknown>()
   /** The edits of each copy that did not arrive, with their versions. */
   readonly #unsent = new Map<GuestFolder, { readonly edits: Merged['outgoing']; readonly atMs: number }>()
@@ -99,6 +83,7 @@ export class FolderSync {
   fork(service: Service): FolderSync {
     const fork = new FolderSync(service, this.#lab, this.isFinal)
     fork.#locals = this.#locals
+    fork.#caches = this.#caches
     return fork
   }
 
@@ -120,12 +105,17 @@ export class FolderSync {
   async pass(copy: Copy): Promise<Pass> {
     const local = this.#localOf(copy)
     const guest = this.#guestOf(copy)
-    const isReadOnly = copy.bind?.isReadOnly === true
-    const isAsFirst = isReadOnly && hasVersions(local, baseOf(copy.first))
-    if (isAsFirst && this.#idle.has(guest) && this.#idle.get(guest) === copy.run)
+    const stored = this.#readState(copy)
+    const isWhole = copy.volume === undefined || stored === null || this.isFinal || copy.isStarting === true
+    const firstScope = isWhole ? null : this.#partsOf(copy).next(stored.base)
+    const idleBase = copy.volume === undefined ? baseOf(copy.first) : (stored?.base ?? new Map())
+    const isUnedited = copy.bind?.isReadOnly === true && hasVersions(local, idleBase, firstScope)
+    if (isUnedited && this.#idle.has(guest) && this.#idle.get(guest) === copy.run)
       return { changed: [], skipped: [], isComplete: true }
     this.#idle.delete(guest)
-    const { state, merged, withheld } = await this.#merge(copy)
+    const sides = await this.#readSides(copy, stored, firstScope)
+    const outcome = await this.#merge(copy, sides, stored)
+    const { state, merged } = outcome
     if (copy.isExact === true) detachDatabases(local, merged)
     const findTouched = (): string[] =>
       copy.isExact === true ? touchedDatabaseFiles(local, state, merged) : []
@@ -133,95 +123,163 @@ export class FolderSync {
     // Without a base, these files conflict in the next pass. So no mix of two instants travels in.
     for (const path of touched) merged.base.delete(path)
     const unsent = await send(merged, state, local, guest)
-    const { base, changed, failures, outgoing } = merged
+    const { base, changed, outgoing } = merged
     if (unsent.length > 0) {
       const edits = new Map([...outgoing].filter(([path, entry]) => base.get(path) !== entry?.version))
       this.#unsent.set(guest, { edits, atMs: performance.now() })
     }
     // After a power cut, a file without its content would look like an edit.
-    if (!this.isFinal)
-      await inParallel(changed, parallelFlushes, (file) => syncPath(file).catch(() => undefined))
-    const isUnchanged = isAsFirst && unsent.length === 0
-    // A lab whose folders are read-only and unedited needs no state.
-    if (isUnchanged) this.#stateOf(copy).forget()
-    else
-      this.#stateOf(copy).write({ base: new Map([...state.ofImage, ...base]), incoming: new Map(), withheld })
-    const isFilled = copy.isStarting !== true || unsent.length === 0
-    if (isFilled) await guest.settle(state).catch((error: unknown) => unsent.push(reasonOf(error)))
-    if (isAsFirst && outgoing.size + unsent.length === 0) this.#idle.set(guest, copy.run)
+    if (!this.isFinal && changed.length > 0) await local.flush(changed)
+    if (copy.volume === undefined) await this.#settleFolder(copy, outcome, isUnedited, unsent)
+    else await this.#settleVolume(copy, sides.scope, outcome, stored, unsent)
+    if (isUnedited && outgoing.size + unsent.length === 0) this.#idle.set(guest, copy.run)
     // A reader that had opened the former database deletes the new journal when it ends.
     touched.push(...lostJournals(findTouched(), (path) => existsSync(local.fileOf(path))))
     const torn = [...new Set(touched.map((path) => local.fileOf(databaseOf(path))))]
-    const trouble = isFilled ? troubleOf(state, merged) : `its files do not fit into ${copy.entity}`
     return {
-      changed,
-      skipped: describeOmissions(copy, state, merged, unsent),
+      changed: changed.map((path) => local.fileOf(path)),
+      ...reportOf(copy, state, merged, unsent),
       ...(torn.length > 0 && { torn }),
-      ...(trouble !== null && { trouble }),
-      isComplete: isReadOnly || failures.length + state.unread.length === 0
+      ...(copy.volume !== undefined && state.isTooLarge && changed.length > 0 && { hasMore: true })
     }
   }
 
-  /** Lets a machine start without a pass if its new folder lacks nothing. Never rejects. */
+  /** Stores the state of a lab's folder, and lets its machine start if it lacks nothing. `unsent` gets a failure. */
+  async #settleFolder(
+    copy: Copy,
+    { state, merged, withheld }: Outcome,
+    isAsFirst: boolean,
+    unsent: string[]
+  ): Promise<void> {
+    const base = new Map([...state.ofImage, ...merged.base])
+    // A lab whose folders are read-only and unedited needs no state.
+    if (isAsFirst && unsent.length === 0) this.#stateOf(copy).forget()
+    else this.#stateOf(copy).write({ base, incoming: new Map(), withheld })
+    if (copy.isStarting !== true || unsent.length === 0)
+      await this.#guestOf(copy)
+        .settle(state)
+        .catch((error: unknown) => unsent.push(reasonOf(error)))
+  }
+
+  /** Stores the state of a volume, and numbers each pass that has changed it (core/files/mirrored-volumes.ts). */
+  async #settleVolume(
+    copy: Copy,
+    scope: Scope | null,
+    { state, merged }: Outcome,
+    stored: CopyState | null,
+    unsent: readonly string[]
+  ): Promise<void> {
+    const file = this.#stateOf(copy)
+    const paths = [...new Set([...state.base.keys(), ...merged.base.keys()])]
+    const changed = paths.filter((path) => state.base.get(path) !== merged.base.get(path))
+    this.#partsOf(copy).noteChanges(changed)
+    for (const known of this.#caches.values()) known.save()
+    const isChanged = changed.length > 0 || state.origin !== 'known'
+    const staysSaved = stored?.isSaved === true && !isChanged && copy.isStarting !== true
+    const isSaved = copy.isLast === true ? reportOf(copy, state, merged, unsent).isComplete : staysSaved
+    if (!isChanged && isSaved === stored?.isSaved && file.read()?.incoming.size === 0) return
+    const base = withPart(scope, stored?.base ?? new Map(), merged.base)
+    const next = { base, incoming: new Map(), withheld: [], lastPass: stored?.lastPass, isSaved }
+    file.write(next)
+    // An incomplete volume stays new or outdated, so the next pass replaces its files again.
+    if (!isChanged || (isReplaced(state) && unsent.length > 0)) return
+    const lastPass = Math.max(Date.now(), (stored?.lastPass ?? 0) + 1)
+    const mode = state.origin === 'new' ? this.#localOf(copy).create() : undefined
+    await this.#guestOf(copy).storeLastPass(lastPass, mode)
+    file.write({ ...next, lastPass })
+  }
+
+  /** Returns whether the user's folder has all files of a volume whose machines do not run. `isStopped`: none has failed. */
+  isSaved(copy: Pick<Copy, 'id' | 'volume'>, isStopped: boolean): boolean {
+    const stored = this.#stateOf(copy).read()
+    // No program has run in a volume that is not filled.
+    return stored?.lastPass === undefined || (isStopped && stored.isSaved === true)
+  }
+
+  /** Lets a machine of a lab start without a pass if its new folder lacks nothing. Never rejects. */
   async skipFill(copy: Copy): Promise<void> {
     const first = baseOf(copy.first)
     try {
-      if (!hasVersions(this.#localOf(copy), first)) return
-      if (await this.#guestOf(copy).removeMark(first)) this.#stateOf(copy).forget()
+      if (copy.volume !== undefined || !hasVersions(this.#localOf(copy), first, null)) return
+      if (await this.#guestOf(copy).marks.removeMark(first)) this.#stateOf(copy).forget()
     } catch {
       // The machine keeps waiting.
     }
   }
 
-  /** Judges the user's edits while the machines are frozen, and writes everything else to the lab's folder. */
-  async #merge(copy: Copy): Promise<Outcome> {
+  /** Widens the scope until it has all branches that are known to have changed. */
+  async #readSides(
+    copy: Copy,
+    stored: CopyState | null,
+    scope: Scope | null,
+    tries: number = 3
+  ): Promise<Sides> {
+    const guest = this.#guestOf(copy)
+    const inScope = stored && { ...stored, base: baseIn(scope, stored.base) }
+    const read = (fresh: readonly string[]): Promise<GuestState> =>
+      guest.read(baseOf(copy.first), inScope, { fresh, isPartial: isPartial(copy), scope })
+    // A file that a machine removes or shortens during the transfer makes it fail.
+    const listed = await read([]).catch(() => read([]))
+    const ours = this.#localOf(copy).read(copy.bind?.isReadOnly === true ? undefined : listed.base, scope)
+    const wider = scope && this.#partsOf(copy).widen(scope, ours.entries, listed)
+    if (wider === scope) return { scope, ours, listed, read }
+    return this.#readSides(copy, stored, tries > 1 ? wider : null, tries - 1)
+  }
+
+  /** Judges the user's edits while the machines of a lab are frozen, and writes everything else to the lab's folder. */
+  async #merge(copy: Copy, { scope, ours, listed, read }: Sides, stored: CopyState | null): Promise<Outcome> {
     const local = this.#localOf(copy)
     const guest = this.#guestOf(copy)
-    const first = baseOf(copy.first)
-    const stored = this.#readState(copy)
-    // A start must not wait while the machine's own changes are read. The next pass copies them.
-    const isPartial = copy.isStarting === true
-    const read = (fresh: readonly string[] = []): Promise<GuestState> =>
-      guest.read(first, stored?.base ?? null, { fresh, isPartial })
-    // A file that a machine removes or shortens during the transfer makes it fail.
-    const listed = await read().catch(() => read())
-    if (copy.bind?.isReadOnly === true)
-      return { state: listed, merged: mergeReadOnly(local, listed), withheld: [] }
-    const ours = local.read(listed.base)
+    const isReadOnly = copy.bind?.isReadOnly === true
+    const mounts = copy.isStarting === true ? (copy.sharers ?? []) : [copy, ...(copy.sharers ?? [])]
+    if (copy.volume !== undefined && (isReadOnly || isReplaced(listed))) {
+      if (!isReadOnly) await this.freezes.freeze(copy.violin, mounts)
+      const state = isReadOnly || mounts.length === 0 ? listed : await read([])
+      return { state, merged: replaceFiles(local, ours, state, !isReadOnly), withheld: [] }
+    }
+    if (isReadOnly) return { state: listed, merged: mergeReadOnly(ours, listed), withheld: [] }
     const differing = [...changesOf({ base: listed.base, entries: ours.entries }).keys()].flatMap(
       withJournals
     )
-    const seen = isPartial && differing.length > 0 ? await read(differing) : listed
+    const seen = isPartial(copy) && differing.length > 0 ? await read(differing) : listed
     const editsOf = (state: GuestState): string[] =>
       findEdits(ours, state).filter((path) => !isEarlierVersion(local, path, state))
     const missing = new Set(editsOf(seen).filter((path) => isMissing(copy, local, ours, path, seen, stored)))
     const isDue = (path: string): boolean =>
       missing.has(path) ? copy.isStarting === true : this.#isDue(guest, path, ours.entries.get(path))
     const due = new Set(editsOf(seen).filter(isDue))
-    const mounts = copy.isStarting === true ? (copy.sharers ?? []) : [copy, ...(copy.sharers ?? [])]
+    // As in a mounted folder, the programs of a volume keep running. A freeze would triple the time of an edit.
+    const mayFreeze = copy.volume === undefined && due.size > 0 && mounts.length > 0
     // A capture that grows on another host must not freeze these machines every second.
-    if (![...due].every((path) => local.isFromMachine(path, ours.entries.get(path))))
+    if (mayFreeze && ![...due].every((path) => local.isFromMachine(path, ours.entries.get(path))))
       await this.freezes.freeze(copy.violin, mounts)
     const concerned = [...due].flatMap(withJournals)
-    const state = due.size === 0 || mounts.length === 0 ? seen : await read(isPartial ? differing : concerned)
+    let state = mayFreeze ? await read(isPartial(copy) ? differing : concerned) : seen
     const open = await this.#findOpenFiles(
       mounts,
       concerned.filter((path) => state.entries.has(path))
     )
-    const verdicts = judgeEdits({
-      edits: editsOf(state),
-      due,
-      missing,
-      isOpen: (path) => open.has(path),
-      isChanged: (path) => isChanged(path, state),
-      exists: (path) => ours.entries.has(path),
-      perFile: copy.hasSiblings === true || state.origin !== 'known'
-    })
+    const judge = (): Map<string, Verdict> =>
+      judgeEdits({
+        edits: editsOf(state),
+        due,
+        missing,
+        isOpen: (path) => open.has(path),
+        isChanged: (path) => isChanged(path, state),
+        exists: (path) => ours.entries.has(path),
+        perFile: copy.hasSiblings === true || state.origin !== 'known'
+      })
+    // The machine's version replaces a rejected edit, even if that version is unchanged.
+    if (copy.volume !== undefined && [...judge().values()].includes('reject')) state = await read(concerned)
+    const verdicts = judge()
     const withheld = [...missing].filter((path) => verdicts.get(path) === 'withhold')
     const incoming = new Map([...changesOf(state)].filter(([path]) => !missing.has(path)))
-    if (incoming.size > 0)
-      this.#stateOf(copy).write({ base: new Map([...state.ofImage, ...state.base]), incoming, withheld })
-    return { state, merged: mergeFolder(local, ours, state, verdicts, this.isFinal), withheld }
+    if (incoming.size > 0) {
+      const base = withPart(scope, stored?.base ?? new Map(), new Map([...state.ofImage, ...state.base]))
+      this.#stateOf(copy).write({ base, incoming, withheld, lastPass: stored?.lastPass })
+    }
+    const merged = local.inBatch(() => mergeFolder(local, ours, state, verdicts, this.isFinal))
+    return { state, merged, withheld }
   }
 
   #readState(copy: Copy): CopyState | null {
@@ -253,27 +311,66 @@ export class FolderSync {
     const open = new Set<string>()
     if (paths.length === 0) return open
     await inParallel(mounts, parallelSearches, async (mount) => {
-      for (const path of await this.#guestOf(mount).findOpenFiles(paths)) open.add(path)
+      const guest = new GuestFolder(this.#service, mount, formerBasePath(this.#lab), this.freezes)
+      for (const path of await guest.findOpenFiles(paths)) open.add(path)
     })
     return open
   }
 
-  #localOf({ source, bind }: Copy): LocalFolder {
-    const key = JSON.stringify([source, bind?.path])
-    return this.#locals.getOrInsertComputed(key, () => new LocalFolder(this.#lab, source, bind?.path))
+  #localOf(copy: Copy): LocalFolder {
+    const { source, bind, volume } = copy
+    if (volume === undefined)
+      return this.#locals.getOrInsertComputed(
+        JSON.stringify([source, bind?.path]),
+        () => new LocalFolder(this.#lab, source, bind?.path)
+      )
+    const hidden = bind?.others ?? []
+    return this.#locals.getOrInsertComputed(JSON.stringify({ source, hidden }), () => {
+      const home = homeOf(this.#lab, volume.folder)
+      return new LocalFolder(home, relative(home, volume.folder), undefined, {
+        hidden,
+        known: this.#knownOf(copy, 'ours')
+      })
+    })
   }
 
-  #guestOf(mount: Mount): GuestFolder {
-    const key = JSON.stringify([mount.entity, mount.host, mount.path, mount.bind])
-    const guest =
-      this.#guests.get(key) ?? new GuestFolder(this.#service, mount, formerBasePath(this.#lab), this.freezes)
-    this.#guests.set(key, guest)
-    return guest
+  #guestOf(copy: Copy): GuestFolder {
+    const key = JSON.stringify([copy.entity, copy.host, copy.path, copy.bind, copy.volume])
+    return this.#guests.getOrInsertComputed(key, () => {
+      const known = copy.volume && this.#knownOf(copy, 'theirs')
+      return new GuestFolder(this.#service, copy, formerBasePath(this.#lab), this.freezes, known)
+    })
   }
 
-  #stateOf({ id }: Pick<Copy, 'id'>): CopyStateFile {
-    return this.#states.getOrInsertComputed(id, () => new CopyStateFile(this.#lab, id))
+  #knownOf(copy: Copy, side: 'ours' | 'theirs'): KnownVersions {
+    return this.#caches.getOrInsertComputed(
+      `${copy.id} ${side}`,
+      () => new KnownVersions(this.#stateOf(copy).cache(side))
+    )
   }
+
+  #partsOf({ id }: Copy): PartialPasses {
+    return this.#parts.getOrInsertComputed(id, () => new PartialPasses())
+  }
+
+  #stateOf({ id, volume }: Pick<Copy, 'id' | 'volume'>): CopyStateFile {
+    return this.#states.getOrInsertComputed(id, () => new CopyStateFile(volume?.stateFolder ?? this.#lab, id))
+  }
+}
+
+/** Returns the folder that gets the replaced versions of a mirrored one. A rename must reach it. */
+export function homeOf(project: string, folder: string): string {
+  return isBelow(folder, project) ? project : folder
+}
+
+/** The start of a lab's machine must not wait while its own changes are read. The next pass copies them. */
+function isPartial({ isStarting, volume }: Copy): boolean {
+  return isStarting === true && volume === undefined
+}
+
+/** Returns whether a volume gets the files of the user's folder in place of its own. */
+function isReplaced({ origin }: GuestState): boolean {
+  return origin === 'new' || origin === 'outdated'
 }
 
 function hasVersion(entry: [string, string | null]): entry is [string, string] {
@@ -303,33 +400,6 @@ function isMissing(
   return stored?.withheld.includes(path) === true
 }
 
-function troubleOf({ isTooLarge }: GuestState, { failures }: Merged): string | null {
-  if (failures.length > 0) return 'files cannot be written there'
-  return isTooLarge
-    ? `its largest files are left out, because it exceeds ${maxFilesBytes / 2 ** 20} MiB`
-    : null
-}
-
-function describeOmissions(
-  copy: Copy,
-  state: GuestState,
-  merged: Merged,
-  unsent: readonly string[]
-): string[] {
-  const describe = (paths: readonly string[], why: string): string[] =>
-    paths.slice(0, 1).map((path) => `${copy.path}${path}${andMore(paths)}: ${why}`)
-  return [
-    ...merged.conflicts.map(
-      ({ file, aside }) => `${file} is newer or no plain file, so the file of ${copy.entity} is ${aside}`
-    ),
-    ...describe(state.skipped, 'only plain files outside .git are copied'),
-    ...describe(state.unread, `not readable, or the folder exceeds ${maxFilesBytes / 2 ** 20} MiB`),
-    ...[merged.failures, merged.skipped, unsent].flatMap((all) =>
-      all.slice(0, 1).map((one) => one + andMore(all, ';'))
-    )
-  ]
-}
-
 function isChanged(path: string, { entries, base }: GuestState): boolean {
   return entries.get(path)?.version !== base.get(path)
 }
@@ -353,21 +423,17 @@ function touchedDatabaseFiles(local: LocalFolder, state: GuestState, merged: Mer
   const { base, changed, outgoing } = merged
   const journals = [...state.base.keys(), ...base.keys()].filter((path) => databaseOf(path) !== path)
   const written = Array.from(new Set(journals.map(databaseOf)), withJournals).filter(
-    (paths) =>
-      paths.some((path) => changed.includes(local.fileOf(path))) && !paths.some((path) => outgoing.has(path))
+    (paths) => paths.some((path) => changed.includes(path)) && !paths.some((path) => outgoing.has(path))
   )
   if (written.length === 0) return []
   const { entries } = local.read(base)
   return written.flat().filter((path) => entries.get(path)?.version !== base.get(path))
 }
 
-function hasVersions(local: LocalFolder, base: Base): boolean {
-  const { entries } = local.read()
+function hasVersions(local: LocalFolder, whole: Base, scope: Scope | null): boolean {
+  const base = baseIn(scope, whole)
+  const { entries } = local.read(undefined, scope)
   return [...entries.keys(), ...base.keys()].every(
     (path) => !isCopied(path) || entries.get(path)?.version === base.get(path)
   )
-}
-
-function andMore({ length }: readonly string[], separator = ''): string {
-  return length > 1 ? `${separator} and ${length - 1} more` : ''
 }

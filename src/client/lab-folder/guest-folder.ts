@@ -1,114 +1,64 @@
-/** Reads and changes a host's copy of a shared folder through one of its machines, which may be hijacked. */
-import { constants } from 'node:fs'
+/** Reads and changes a host's copy of a folder through one of its machines, which may be hijacked. */
 import { posix } from 'node:path'
-import { PassThrough, Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import type { Service } from '#api/contract.ts'
 import { readTar } from '#archive/tar.ts'
-import { bindMark, isInBind, type MachineBind, otherMark } from '#core/files/lab-binds.ts'
-import { startedPath } from '#core/routing/config-paths.ts'
-import { labMarkPrefix } from '#core/run/shared-folders.ts'
-import { maxFilesBytes } from '#core/spec/stored-files.ts'
-import { labNotePath, unfilledWord } from '#core/files/mirrored-folders.ts'
-import { busyboxFirst, maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
-import { firstVersionsPath } from '#core/files/kept-binds.ts'
-import { withVariables } from '#core/base/shell.ts'
-import { readStream } from '#process/read-stream.ts'
+import { isInBind } from '#core/files/lab-binds.ts'
+import { maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
+import { lastPassFile, mirrorMount, originOf } from '#core/files/mirrored-volumes.ts'
+import { parentOf, type Scope } from '#core/files/pass-scopes.ts'
+import { maxArchiveEntries, maxFilesBytes } from '#core/spec/stored-files.ts'
+import { volumeData } from '#core/spec/volumes.ts'
 import { readShellFile } from '#process/shell-file.ts'
-import { runSession } from '../streams/session.ts'
+import type { History, Mount } from './contract.ts'
+import type { CopyState } from './copy-state.ts'
 import {
   type Base,
+  carriedMode,
   type Entries,
   type Entry,
-  folderVersion,
+  exactVersions,
   isCopied,
+  isFolderMode,
+  isLinkMode,
   isOwnFile,
-  KnownVersions,
+  labVersions,
   oversized,
-  versionOf
+  type Versioning
 } from './entries.ts'
-import type { Freezes, Place } from './freezes.ts'
+import type { Freezes } from './freezes.ts'
+import { GuestShell } from './guest-shell.ts'
+import { KnownVersions } from './known-versions.ts'
+import { LabMarks, otherLabStatus } from './lab-marks.ts'
+import { type Formats, formatsOf, type GuestEntry, listable, listScript, parseEntries } from './listing.ts'
 import { listOpenFiles, parseOpenFiles } from './open-files.ts'
+import { type FolderKind, type Update, UpdateArchive } from './update-archive.ts'
 
-/** Time for one transfer, and for a machine that sends or accepts nothing. */
-export const maxFetchMs = 600_000
-const maxSilenceMs = 60_000
-/** Limit of a list of entries, and of the paths in one command, bytes. */
-const maxListBytes: number = 16 * 2 ** 20
-const maxArgumentBytes = 16_000
-
-const enter = `${busyboxFirst}; cd "$1" || exit; shift`
-const stampFormat = '%f %s %Y %z'
-/** A virtual machine cannot list a folder without these permissions, even as root. */
-const listable = 0o500
-/** Fails for a copy that its slice is removing, which has no permissions. */
-const listFolder = `find . -mindepth 1 -exec stat -c '${stampFormat} %n' {} + \\
-  '(' -name .git -o ! -perm -${listable.toString(8)} ')' -prune &&
-  : <. && [ $(stat -c %a .) != 0 ]`
-const otherLabStatus = 3
-/**
- * Takes the lab's mark, the folder's note and the marks of a bind. Fails in a machine that lacks one of these marks, as one does
- * just before `up` restarts it. Prints the rest of the note, and whether the folder is a mount point.
- */
-const checkMarks = `lab=$1 note=$2 found= word=; shift 2
-for mark; do [ -e "$mark" ] || exit; done
-for mark in .${labMarkPrefix}*; do [ ! -e "$mark" ] || found=\${mark#.}; done
-[ ! -e "$note" ] || read -r found word <"$note"
-[ -z "$found" ] || [ "$found" = "$lab" ] || exit ${otherLabStatus}
-[ -e "$note" ] || [ -z "$lab" ] || echo "$lab" >"$note"
-echo "$word $(stat -c %d . .. | uniq | wc -l)"`
-/** The files that a folder has from the record or from its first start, and the temporary file of an interrupted update. */
-const bookkeeping = /^\/\.violin-(?:lab-.+|edits-.+|first|empty|new\d*)$|\/\.violin-folder$/
-/** The base that a release before 0.6.0 has stored for any lab's folder. */
-const formerBase = /^\/\.violin-[0-9a-f]{8}$/
-/** Begins the version of a file of the image in a stored base. Its time follows. */
-const imageVersion = 'image'
-/** The version of each file in a read-only folder, whose contents do not matter. */
+/** Limit of the paths for one tar, bytes. Linux accepts at least 128 KiB of arguments. */
+const maxArgumentBytes = 100_000
+/** The version of each file in a read-only folder of a lab, whose contents do not matter. */
 const unreadVersion = 'unread'
+/** A write gives a file a later time than this many seconds ago. */
+const pastSeconds = 3
 const blocked: Entry = { version: null, stamp: '', mode: 0, size: 0, modified: 0 }
-const listedEntry = /^(([\da-f]+) (\d+) (-?\d+) \S+ \S+ \S+) \.(\/.*)$/s
-/** A `netns` machine sees this owner for ids outside its own, and cannot give a file to it. */
-const unmappedOwner = '65534:65534'
-const packFiles = 'exec tar -cf - "$@"'
-const applyUpdates = withVariables(readShellFile('apply-updates.sh', import.meta.url), {
-  own_prefix: ownPrefix,
-  stamp_format: stampFormat,
-  unmapped_owner: unmappedOwner
-})
+const packFiles = `exec xargs -0 -s ${maxArgumentBytes + 16_000} tar -cf -`
+const applyUpdates = readShellFile('apply-updates.sh', import.meta.url)
+const lastPass = `../${lastPassFile}`
+const printLastPass = `number=; [ ! -e ${lastPass} ] || read -r number <${lastPass} || exit; echo "$number"`
+const storeLastPass = `{ [ -z "$2" ] || chmod "$2" .; } && echo "$1" >${lastPass}.new && sync ${lastPass}.new &&
+mv ${lastPass}.new ${lastPass} && sync ..`
 
-/** A machine with the folder, and the path of the folder in it. */
-export interface Mount extends Place {
-  readonly violin: string
-  readonly path: string
-  /** Absent: it is a shared folder. */
-  readonly bind?: MachineBind | undefined
-}
-
-export interface GuestState {
-  readonly base: Base
-  /** The entries of the image in a bound folder. A mount would hide them, so they do not reach the lab's folder. */
-  readonly ofImage: Base
-  /** `new`: no pass has filled the folder yet. `unknown`: the state of its passes is lost. In both cases, its base is its first files. */
-  readonly origin: 'known' | 'new' | 'unknown'
-  /** The files of VIOLIN in the folder, in the order for deleting them. */
-  readonly bookkeeping: readonly string[]
+export interface GuestState extends History {
   readonly isTooLarge: boolean
   readonly entries: Entries
-  /** Also those that are no part of the copy. */
-  readonly listed: Entries
+  /** Also those that are no part of the copy, and the top folder at the empty path. */
+  readonly listed: ReadonlyMap<string, GuestEntry>
   /** The contents of all files that differ from the base. */
   readonly contents: ReadonlyMap<string, Uint8Array>
-  /** Paths of links, devices, invalid names and `.git`. */
+  /** Paths of devices, invalid names and `.git`, and of the links in a lab. */
   readonly skipped: readonly string[]
   /** Paths of plain files and folders that are too large or could not be read. */
   readonly unread: readonly string[]
-}
-
-export interface Update {
-  readonly path: string
-  /** That of the entry which it replaces; empty: there is none. */
-  readonly stamp: string
-  readonly content: { readonly data: Uint8Array; readonly mode: number } | 'folder' | 'none'
 }
 
 export interface Reading {
@@ -116,219 +66,191 @@ export interface Reading {
   readonly fresh?: readonly string[]
   /** No other files are read. They count as unchanged, or as unreadable if the base lacks them. */
   readonly isPartial?: boolean
-}
-
-interface Listing {
-  readonly listed: Map<string, Entry>
-  readonly isMounted: boolean
-  /** Its note stands for its mark. */
-  readonly isNotedUnfilled: boolean
+  readonly scope?: Scope | null
 }
 
 /** All methods throw Error. */
 export class GuestFolder {
-  readonly #service: Pick<Service, 'session'>
-  readonly #freezes: Freezes
+  readonly versioning: Versioning
+  readonly marks: LabMarks
+  readonly #shell: GuestShell
   readonly #mount: Mount
-  readonly #formerBasePath: string
-  readonly #known = new KnownVersions()
+  readonly #kind: FolderKind
+  readonly #formats: Formats
+  readonly #known: KnownVersions
 
-  constructor(service: Pick<Service, 'session'>, mount: Mount, formerBasePath: string, freezes: Freezes) {
-    this.#freezes = freezes
-    this.#service = service
+  constructor(
+    service: Pick<Service, 'session'>,
+    mount: Mount,
+    formerBasePath: string,
+    freezes: Freezes,
+    known: KnownVersions = new KnownVersions()
+  ) {
+    const { volume, bind } = mount
+    const path = volume === undefined ? mount.path : `${mirrorMount(volume.name)}/${volumeData}`
+    this.#shell = new GuestShell(service, { ...mount, path }, freezes)
     this.#mount = mount
-    this.#formerBasePath = formerBasePath
+    this.#kind = volume !== undefined ? 'volume' : bind === undefined ? 'shared' : 'bind'
+    this.#formats = formatsOf(volume !== undefined)
+    this.#known = known
+    this.versioning = volume === undefined ? labVersions : exactVersions
+    this.marks = new LabMarks(this.#shell, mount, formerBasePath)
   }
 
-  /** `first`: the versions with which the copy begins. `stored`: the base of the last pass. */
-  async read(first: Base, stored: Base | null, { fresh = [], isPartial }: Reading = {}): Promise<GuestState> {
+  /** `first`: the versions with which the copy begins. `stored`: the state of the last pass. */
+  async read(first: Base, stored: CopyState | null, reading: Reading = {}): Promise<GuestState> {
+    const { fresh = [], isPartial = false, scope = null } = reading
     this.#known.forget(fresh)
-    const listing = await this.#list(first)
-    const { listed } = listing
-    const history = await this.#findBase(listing, first, stored)
+    const { line, top, below } = await this.#list(first, scope)
+    const history =
+      this.#kind === 'volume'
+        ? volumeHistory(line, stored)
+        : await this.marks.findBase(line, below, first, stored?.base ?? null)
     const { base, ofImage } = history
-    const entries = new Map([...listed].filter(([path]) => !isOwnFile(path) && !ofImage.has(path)))
-    const isFile = (path: string, { mode }: Entry): boolean =>
-      isCopied(path) && (mode & constants.S_IFMT) === constants.S_IFREG
-    const files = [...entries].filter((one) => isFile(...one))
-    const tooLarge = oversized(entries)
-    const wanted = new Set(isPartial === true ? fresh : files.map(([path]) => path))
-    const isReadOnly = this.#mount.bind?.isReadOnly === true
-    const read = files.filter(([path]) => !isReadOnly && wanted.has(path))
-    const assumed = files.filter(([path]) => isReadOnly || !wanted.has(path))
-    for (const [path, entry] of assumed)
-      entries.set(path, { ...entry, version: isReadOnly ? unreadVersion : (base.get(path) ?? null) })
-    const isSame = (path: string, { stamp }: Entry): boolean =>
-      base.has(path) && this.#known.get(path, stamp) === base.get(path)
-    const readMs = performance.now()
-    const contents = await this.#fetch(
-      read.flatMap(([path, entry]) => (tooLarge.has(path) || isSame(path, entry) ? [] : path))
+    const entries = new Map<string, Entry>(
+      [...below].filter(([path]) => !isOwnFile(path) && !ofImage.has(path))
     )
-    const unread: string[] = []
-    for (const [path, entry] of read) {
-      const data = contents.get(path)
-      const version =
-        data === undefined ? this.#known.get(path, entry.stamp) : versionOf({ data, mode: entry.mode })
-      if (version === undefined || (data === undefined && version !== base.get(path))) unread.push(path)
-      else entries.set(path, { ...entry, version })
-      if (data !== undefined) this.#known.set(path, entry.stamp, version as string, readMs)
+    const isFile = (path: string, { mode }: Entry): boolean =>
+      this.versioning.hasContent(mode) && isCopied(path, this.versioning)
+    const files = [...entries].filter((one) => isFile(...one))
+    const isUnread = this.#kind === 'bind' && this.#mount.bind?.isReadOnly === true
+    const wanted = new Set(fresh)
+    const changed = new Map<string, Entry>()
+    for (const [path, entry] of files) {
+      const isAssumed = isUnread || (isPartial && !wanted.has(path))
+      const last = isUnread ? unreadVersion : (base.get(path) ?? null)
+      if (isAssumed || this.#known.get(path, entry.stamp) === last)
+        entries.set(path, { ...entry, version: last })
+      else changed.set(path, entry)
     }
-    this.#known.keepOnly(entries)
+    // The files of a lab must fit into its record. Those of a volume can arrive in several passes.
+    const tooLarge = oversized(this.#kind === 'volume' ? changed : entries)
+    const readMs = performance.now()
+    const contents = await this.#fetch(new Map([...changed].filter(([path]) => !tooLarge.has(path))))
+    const unread: string[] = []
+    for (const [path, entry] of changed) {
+      const data = contents.get(path)
+      if (data === undefined) {
+        unread.push(path)
+        continue
+      }
+      const version = this.versioning.versionOf({ data, mode: entry.mode })
+      entries.set(path, { ...entry, version })
+      this.#known.set(path, entry, version, readMs)
+    }
+    if (scope === null) this.#known.keepOnly(entries)
     const skipped: string[] = []
     for (const [path, entry] of entries)
       if (entry.version === null && !isFile(path, entry))
-        (isFolder(path, entry.mode) ? unread : skipped).push(path)
+        (isCopied(path, this.versioning) && isFolderMode(entry.mode) ? unread : skipped).push(path)
     for (const path of this.#mount.bind?.others ?? []) entries.set(path, blocked)
+    const listed = below.set('', top)
     return { ...history, listed, entries, contents, skipped, unread, isTooLarge: tooLarge.size > 0 }
   }
 
-  async #findBase(
-    { listed, isMounted, isNotedUnfilled }: Listing,
-    first: Base,
-    stored: Base | null
-  ): Promise<Pick<GuestState, 'base' | 'ofImage' | 'origin' | 'bookkeeping'>> {
-    const own = [...listed.keys()].filter(isOwnFile)
-    const marks = own.filter((path) => path.startsWith(labMarkPrefix) && first.has(path))
-    const formerBases = own.filter((path) => formerBase.test(path))
-    const hasFormerBase = listed.has(this.#formerBasePath)
-    const hasMark = marks.length > 0 || isNotedUnfilled
-    const last = hasFormerBase ? await this.#readVersions(this.#formerBasePath) : hasMark ? null : stored
-    const origin = last !== null ? 'known' : hasMark && formerBases.length === 0 ? 'new' : 'unknown'
-    const filled =
-      last === null && listed.has(firstVersionsPath) ? await this.#readVersions(firstVersionsPath) : null
-    // A shared folder that a user has unmounted must not look like one whose files were deleted.
-    const isUnmounted = listed.size === 0 && this.#mount.bind === undefined && !isMounted
-    const whole = isUnmounted ? new Map<string, string>() : (last ?? filled ?? first)
-    const base = new Map([...whole].filter(([, version]) => !version.startsWith(imageVersion)))
-    const ofImage = await this.#findImageEntries(listed, last, base, filled)
-    const others = own.filter((path) => bookkeeping.test(path) && !marks.includes(path))
-    // With the mark but without its former base, the folder would count as new.
-    return { base, ofImage, origin, bookkeeping: [...marks, ...formerBases, ...others] }
+  /** Deletes the files of VIOLIN in a folder of a lab. The folder then counts as filled. */
+  async settle(state: Pick<GuestState, 'bookkeeping' | 'listed' | 'origin'>): Promise<void> {
+    const updates = state.bookkeeping.map((path) => ({ path, content: null }))
+    if (updates.length > 0 && (await this.update(updates, new Map(state.listed))).size < updates.length)
+      throw this.#writeError()
+    await this.marks.removeNote(state)
   }
 
-  /** Deletes the files of VIOLIN. The folder then counts as filled. */
-  async settle({
-    bookkeeping,
-    listed,
-    origin
-  }: Pick<GuestState, 'bookkeeping' | 'listed' | 'origin'>): Promise<void> {
-    const updates = bookkeeping.map((path): Update => ({
-      path,
-      stamp: listed.get(path)?.stamp ?? '',
-      content: 'none'
-    }))
-    if (updates.length > 0 && (await this.update(updates)).size < updates.length)
-      throw new Error(`${this.#mount.entity} cannot write to ${this.#mount.path}`)
-    const hasOnlyNote = origin === 'new' && !bookkeeping.some((path) => path.startsWith(labMarkPrefix))
-    if (hasOnlyNote) await this.#run('rm "$1"', [labNotePath(this.#mount.path)], readText)
+  /** Stores the number of a pass in a volume, which then counts as filled. `mode`: for its top folder. */
+  async storeLastPass(number: number, mode: number | undefined): Promise<void> {
+    const args = [String(number), mode === undefined ? '' : carriedMode(mode).toString(8)]
+    const [, status] = await this.#shell.text(storeLastPass, args)
+    if (status !== 0) throw this.#writeError()
   }
 
-  /** Deletes only the mark, without a list of the folder. Returns whether it was new. */
-  async removeMark(first: Base): Promise<boolean> {
-    const [, status] = await this.#run('rm ".$1"', [labMarkOf(first)], readText)
-    return status === 0
-  }
-
-  /** A folder in a bind store can be older than the machine's last start. */
-  async #fillTime(listed: Entries): Promise<number> {
-    const first = listed.get(firstVersionsPath)
-    if (first !== undefined) return first.modified
-    const [started] = await this.#run('stat -c %Y "$1"', [startedPath], readText)
-    if (started === '') throw new Error(`${this.#mount.entity} has not started`)
-    return Number(started)
-  }
-
-  /** The first pass finds them by their age, and by the list of a bind store. Later, they count until they change. */
-  async #findImageEntries(
-    listed: Entries,
-    stored: Base | null,
-    first: Base,
-    filled: Base | null
-  ): Promise<Base> {
-    if (this.#mount.bind === undefined || this.#mount.bind.isReadOnly) return new Map()
-    const filledAt = stored === null ? await this.#fillTime(listed) : -Infinity
-    const found = [...listed].filter(([path, { modified, mode }]) =>
-      stored === null
-        ? !first.has(path) &&
-          !isOwnFile(path) &&
-          modified < filledAt &&
-          ((mode & constants.S_IFMT) !== constants.S_IFREG || filled?.has(path) !== false)
-        : stored.get(path) === imageVersion + modified
-    )
-    return new Map(found.map(([path, { modified }]) => [path, imageVersion + modified]))
+  #writeError(): Error {
+    return new Error(`${this.#mount.entity} cannot write to ${this.#mount.path}`)
   }
 
   /** Returns those files that programs of this machine have open for writing. */
   async findOpenFiles(paths: readonly string[]): Promise<string[]> {
-    const input = Readable.from([Buffer.from(paths.map((path) => `.${path}\n`).join(''))])
-    const [output] = await this.#run(listOpenFiles, [], readText, input)
+    const input = Buffer.from(paths.map((path) => `.${path}\n`).join(''))
+    const [output] = await this.#shell.text(listOpenFiles, [], input)
     const open = parseOpenFiles(output)
     if (open === null) throw new Error(`${this.#mount.entity} cannot list its open files`)
     return open
   }
 
-  /** Makes updates in their order, and returns those that succeeded. */
-  async update(updates: Iterable<Update>): Promise<Set<string>> {
-    const paths: string[] = []
-    function* input(): Generator<Uint8Array> {
-      for (const { path, stamp, content } of updates) {
-        paths.push(path)
-        const isFile = typeof content === 'object'
-        const what = isFile
-          ? `file ${(content.mode & 0o777).toString(8)} ${content.data.length}`
-          : `${content} 0 0`
-        yield Buffer.from(`${what} ${stamp}\n.${path}\n`)
-        if (isFile) yield content.data
+  /** Makes updates, and returns the paths of those that succeeded. A file that differs from `listed` stays. `listed` gets the new entries. */
+  async update(
+    updates: readonly Update[],
+    listed: Map<string, GuestEntry>,
+    tries: number = 2
+  ): Promise<Set<string>> {
+    const archive = new UpdateArchive(updates, listed, this.#kind)
+    const { entry, stamp } = this.#formats
+    // The files of a lab count as changed by their times.
+    const args = this.#kind === 'volume' ? ['../new', entry, stamp] : [`${ownPrefix}new`, entry, stamp, '-m']
+    const pastTime = Date.now() / 1_000 - pastSeconds
+    const [output, status] = await this.#shell.text(applyUpdates, args, Buffer.concat(archive.parts()))
+    if (status !== 0) return new Set()
+    const after = withoutLinked(parseEntries(output))
+    const hasChanged = (path: string): boolean => after.get(path)?.stamp !== listed.get(path)?.stamp
+    if (!output.startsWith('applied\n')) {
+      const gone = updates.filter(({ path, content }) => content === null && !after.has(path))
+      const rest = updates.filter(
+        ({ path }) => !hasChanged(path) || isFolderMode(listed.get(path)?.mode ?? 0)
+      )
+      const done = tries > 1 && rest.length > 0 ? await this.update(rest, listed, tries - 1) : []
+      return new Set([...gone.map(({ path }) => path), ...done])
+    }
+    const done = new Set<string>()
+    for (const { path, content } of updates) {
+      const now = after.get(path)
+      if (content === null || now === undefined) {
+        if (content === null && now === undefined) done.add(path)
+      } else if (
+        isFolderMode(content.mode) ? isFolderMode(now.mode) : hasChanged(path) && !isFolderMode(now.mode)
+      ) {
+        done.add(path)
+        const isAsSent = now.modified === archive.times.get(path) && now.size === content.data.length
+        if (this.#kind === 'volume' && isAsSent && now.modified < pastTime)
+          this.#known.setFinal(path, now.stamp, this.versioning.versionOf(content))
       }
     }
-    const args = this.#mount.bind === undefined ? [] : ['owners']
-    const [output] = await this.#run(
-      applyUpdates,
-      args,
-      readText,
-      Readable.from(input(), { highWaterMark: 1 })
-    )
-    return new Set(output.split('\n').flatMap((line) => (line === '' ? [] : (paths[Number(line)] ?? []))))
+    for (const { path } of updates) listed.delete(path)
+    for (const [path, now] of after) listed.set(path, now)
+    return done
   }
 
-  async #list(first: Base): Promise<Listing> {
+  async #list(
+    first: Base,
+    scope: Scope | null
+  ): Promise<{ line: string; top: GuestEntry; below: Map<string, GuestEntry> }> {
     const { bind, entity, path: folder } = this.#mount
-    const marks =
-      bind === undefined ? [] : [bindMark(bind), ...bind.others.map((one) => otherMark(bind.path + one))]
-    const args = [labMarkOf(first), labNotePath(folder), ...marks]
-    const [output, status] = await this.#run(`${checkMarks}; ${listFolder}`, args, readText)
+    const [check, args] = this.#kind === 'volume' ? [printLastPass, []] : this.marks.check(first)
+    const { script, input } = listScript(this.#formats, scope)
+    const [output, status] = await this.#shell.text(`${check}; ${script}`, args, input)
     // After a lab has replaced another one, a machine of that one runs for a moment.
     if (status === otherLabStatus) throw new Error(`${entity} has the files of another lab`)
-    // An incomplete list would look like deleted files.
-    if (status !== 0) throw new Error(`${entity} cannot list ${folder}`)
-    const [word, devices] = output.slice(0, output.indexOf('\n')).split(' ')
-    const entries = new Map<string, Entry>()
-    for (const line of output.split('\n')) {
-      const [, stamp = '', type = '', size, modified, path] = listedEntry.exec(line) ?? []
-      if (path === undefined || (bind !== undefined && !isInBind(bind, bind.path + path))) continue
-      const mode = Number.parseInt(type, 16)
-      const version = isFolder(path, mode) && (mode & listable) === listable ? folderVersion : null
-      entries.set(path, { version, stamp, mode, size: Number(size), modified: Number(modified) })
-      if (entries.size > maxLabEntries) throw new Error(`it has more than ${maxLabEntries} files`)
+    const below = parseEntries(output)
+    const top = below.get('')
+    // An incomplete list would look like deleted files. A copy that its slice is removing has no permissions.
+    if (status !== 0 || top === undefined || !isFolderMode(top.mode) || (top.mode & 0o777) === 0)
+      throw new Error(`${entity} cannot list ${folder}`)
+    for (const [path, entry] of below) {
+      const isListable =
+        isFolderMode(entry.mode) && (entry.mode & listable) === listable && isCopied(path, this.versioning)
+      if (path === '' || (bind !== undefined && !isInBind(bind, bind.path + path))) below.delete(path)
+      else if (isListable) below.set(path, { ...entry, version: this.versioning.folderVersionOf(entry.mode) })
     }
-    return { listed: entries, isMounted: devices === '2', isNotedUnfilled: word === unfilledWord }
+    const maxEntries = this.#kind === 'volume' ? maxArchiveEntries : maxLabEntries
+    if (below.size > maxEntries) throw new Error(`it has more than ${maxEntries} files`)
+    return { line: output.slice(0, output.indexOf('\n')), top, below }
   }
 
-  async #readVersions(file: string): Promise<Base> {
-    const [text] = await this.#run('cat "$1"', [`.${file}`], readText)
-    const lines = text.split('\n', 2 * maxLabEntries).map((line) => /^(\w+) (.*)$/s.exec(line) ?? [])
-    const base = new Map(lines.map(([, version = '', path = '']) => [path, version]))
-    base.delete('')
-    return base
-  }
-
-  /** Returns the contents of those files that the machine can read. */
-  async #fetch(paths: readonly string[]): Promise<Map<string, Uint8Array>> {
+  /** Returns the contents of those files and links that the machine can read. */
+  async #fetch(entries: Entries): Promise<Map<string, Uint8Array>> {
     const contents = new Map<string, Uint8Array>()
     let argumentBytes = 0
     let bytes = 0
-    const batches = Map.groupBy(paths, (path) =>
-      Math.floor((argumentBytes += Buffer.byteLength(path) + 4) / maxArgumentBytes)
+    const batches = Map.groupBy(entries.keys(), (path) =>
+      Math.floor((argumentBytes += Buffer.byteLength(path) + 12) / maxArgumentBytes)
     )
     for (const batch of batches.values()) {
       const wanted = new Set(batch)
@@ -336,55 +258,35 @@ export class GuestFolder {
         for await (const { kind, name, target, size, body } of readTar(archive)) {
           const path = posix.join('/', name)
           const linked = kind === 'hard-link' ? contents.get(posix.join('/', target)) : undefined
-          bytes += linked?.length ?? size
+          bytes += linked?.length ?? size + target.length
           if (bytes > maxFilesBytes) throw new Error(`it has more than ${maxFilesBytes / 2 ** 20} MiB`)
           if (!wanted.delete(path)) continue
-          if (kind === 'file' || linked !== undefined) contents.set(path, linked ?? (await buffer(body)))
+          // The entry may have changed its type since the list.
+          const isLink = isLinkMode(entries.get(path)?.mode ?? 0)
+          if (linked !== undefined) contents.set(path, linked)
+          else if (kind === 'link' && isLink) contents.set(path, Buffer.from(target))
+          else if (kind === 'file' && !isLink) contents.set(path, await buffer(body))
         }
       }
-      await this.#run(
-        packFiles,
-        batch.map((path) => `.${path}`),
-        readArchive
-      )
+      const input = Buffer.from(batch.map((path) => `.${path}\0`).join(''))
+      await this.#shell.run(packFiles, [], readArchive, input)
     }
     return contents
   }
-
-  /** Runs a script in the folder, and returns what `read` makes of its output, and its status. */
-  async #run<T>(
-    script: string,
-    args: readonly string[],
-    read: (output: AsyncIterable<Uint8Array>) => Promise<T>,
-    input: Readable | null = null
-  ): Promise<[T, number]> {
-    const { violin, entity, host, path } = this.#mount
-    const output = new PassThrough()
-    const ended = new AbortController()
-    const timers = [maxSilenceMs, maxFetchMs].map((ms) => setTimeout(() => ended.abort(), ms))
-    const argv = ['sh', '-c', `${enter}; ${script}`, 'sh', path, ...args]
-    const freezeId = this.#freezes.idOf(entity)
-    const request = { violin, entity, host, argv, ...(freezeId !== undefined && { freezeId }) }
-    const streams = { input, output, signal: ended.signal, onTransfer: () => void timers[0]?.refresh() }
-    const session = runSession(this.#service, request, streams)
-    try {
-      return await Promise.all([read(output), session.finally(() => output.end())])
-    } finally {
-      for (const timer of timers) clearTimeout(timer)
-      ended.abort()
-    }
-  }
 }
 
-function labMarkOf(first: Base): string {
-  return [...first.keys()].find((path) => path.startsWith(labMarkPrefix)) ?? ''
+/** Omits the entries that `stat` has found through a link that replaces their folder. */
+function withoutLinked(entries: Map<string, GuestEntry>): Map<string, GuestEntry> {
+  const links = new Set(entries.keys().filter((path) => isLinkMode(entries.get(path)?.mode ?? 0)))
+  const isBelowLink = (path: string): boolean =>
+    path !== '' && (links.has(parentOf(path)) || isBelowLink(parentOf(path)))
+  return new Map(entries.entries().filter(([path]) => !isBelowLink(path)))
 }
 
-function isFolder(path: string, mode: number): boolean {
-  return isCopied(path) && (mode & constants.S_IFMT) === constants.S_IFDIR
-}
-
-async function readText(output: AsyncIterable<Uint8Array>): Promise<string> {
-  const bytes = await readStream(output, maxListBytes, () => new Error('its list of files is too long'))
-  return bytes.toString()
+/** `line`: the content of its file with the last pass. */
+function volumeHistory(line: string, stored: CopyState | null): History {
+  const number = /^\d{1,15}$/.test(line) ? Number(line) : undefined
+  const origin = originOf(number ?? null, stored)
+  const base = (origin === 'new' ? undefined : stored?.base) ?? new Map()
+  return { base, ofImage: new Map(), origin, bookkeeping: [], lastPass: number }
 }

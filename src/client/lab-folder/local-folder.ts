@@ -1,50 +1,64 @@
 /**
- * The folder of a lab that machines share. Its changes come from a guest, so this creates only plain files and folders,
+ * The user's side of a mirror. Its changes come from a guest, so this creates no device and no set-ID bit,
  * follows no link, and moves aside what the user wrote. Under sudo, it reads and writes as the owner of the lab's folder.
  */
 import { randomBytes } from 'node:crypto'
 import {
+  chmodSync,
   closeSync,
   constants,
+  fchmodSync,
   fstatSync,
+  fsync,
   ftruncateSync,
   futimesSync,
   lstatSync,
   lutimesSync,
   mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   renameSync,
   rmdirSync,
   type Stats,
   statSync,
+  symlinkSync,
   unlinkSync,
   writeFileSync
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { promisify } from 'node:util'
 import { codeOf, ignoring, reasonOf } from '#core/base/errors.ts'
 import { contentAt } from '#core/spec/line-ends.ts'
-import { maxFilesBytes } from '#core/spec/stored-files.ts'
+import { isSkipped, type Scope } from '#core/files/pass-scopes.ts'
+import { maxArchiveEntries, maxFilesBytes } from '#core/spec/stored-files.ts'
+import { syncFileSystem } from '#process/durable.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
 import { asideFolder, maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
 import {
   type Base,
+  carriedMode,
+  type Content,
   type Entries,
   type Entry,
-  folderVersion,
+  exactVersions,
   isCopied,
+  isLinkMode,
   isOwnFile,
-  KnownVersions,
+  labVersions,
   oversized,
+  type Versioning,
   versionOf
 } from './entries.ts'
+import { KnownVersions } from './known-versions.ts'
 import { deletionSuffix, rejectedFolder } from './rejected-edits.ts'
 
-export interface GuestFile {
-  readonly data: Uint8Array
-  readonly mode: number
-  /** Seconds since 1970. */
-  readonly modified: number
+/** What the mirror of a volume does differently: it carries links and modes, and keeps fewer replaced versions. */
+export interface VolumeOptions {
+  readonly known: KnownVersions
+  /** Paths that the mirror omits. */
+  readonly hidden: readonly string[]
 }
 
 export interface LocalState {
@@ -57,6 +71,10 @@ export interface LocalState {
 const maxAsideBytes: number = 2 * 1024 * 1024 * 1024
 /** Space that even an empty version takes with its folders, bytes. */
 const minAsideBytes = 16_384
+/** Above this number of files, one sync of the file system is faster than one for each. */
+const maxSingleFlushes = 64
+/** File systems without modes, such as FAT, refuse to change one. */
+const withoutModes = ['EPERM', 'ENOTSUP']
 
 /** All methods throw the system's errors. */
 export class LocalFolder {
@@ -65,31 +83,84 @@ export class LocalFolder {
   readonly #source: string
   readonly #inside: string | undefined
   readonly #owner: Pick<Stats, 'uid' | 'gid'>
-  readonly #known = new KnownVersions()
+  readonly #volume: VolumeOptions | undefined
+  readonly #versioning: Versioning
+  readonly #known: KnownVersions
   /** The versions that came from machines. A machine replaces these without a trace, as in a mounted folder. */
   readonly #written = new Map<string, string>()
   /** The stamps that files had after this process wrote them. */
   readonly #writtenStamps = new Map<string, string>()
   #asideName = ''
   #asideBytes = 0
+  /** The folder that a batch has opened last; null: no batch runs. */
+  #batch: { path?: string; folder?: TreeFolder } | null = null
 
   /** With `inside`, its path in a machine, files are read with the line ends that `files:` gives them there. */
-  constructor(lab: string, source: string, inside?: string) {
+  constructor(lab: string, source: string, inside?: string, volume?: VolumeOptions) {
     this.#inside = inside
     this.#lab = lab
     this.#source = source
     this.#owner = statSync(lab)
+    this.#volume = volume
+    this.#versioning = volume === undefined ? labVersions : exactVersions
+    this.#known = volume?.known ?? new KnownVersions()
   }
 
   fileOf(path: string): string {
     return join(this.#lab, this.#source, path)
   }
 
+  /** Creates the top folder if it is missing, and returns its mode. */
+  create(): number {
+    return this.#asOwner(() => {
+      using top = this.#open(this.#source, true) as TreeFolder
+      return statSync(top.path).mode
+    })
+  }
+
+  /** Speeds up many calls. `work` must not wait. */
+  inBatch<T>(work: () => T): T {
+    this.#batch = {}
+    try {
+      return this.#asOwner(work)
+    } finally {
+      this.#batch.folder?.[Symbol.dispose]()
+      this.#batch = null
+    }
+  }
+
   /** Begins a pass. A file that has the bytes of `base` came from the machine, so its line ends are no edit. */
-  read(base: Base = new Map()): LocalState {
+  read(base: Base = new Map(), scope: Scope | null = null): LocalState {
     this.#asideName = `${new Date().toISOString().replaceAll(':', '')}-${randomBytes(2).toString('hex')}`
+    return this.inBatch(() => {
+      const { entries, skipped } = this.#list(scope)
+      const tooLarge = this.#volume === undefined ? oversized(entries) : new Set()
+      for (const [path, entry] of entries) {
+        if (!this.#versioning.hasContent(entry.mode) || !isCopied(path, this.#versioning)) continue
+        try {
+          if (tooLarge.has(path)) throw new Error(`the folder exceeds ${maxFilesBytes / 2 ** 20} MiB`)
+          if (entry.size > maxFilesBytes) throw new Error(`it exceeds ${maxFilesBytes / 2 ** 20} MiB`)
+          const version = this.#versionOf(path, entry)
+          const last = this.#inside === undefined ? undefined : base.get(path)
+          const isAsBase =
+            last !== undefined &&
+            last !== version &&
+            last === versionOf({ data: this.#bytesOf(path), mode: entry.mode })
+          entries.set(path, { ...entry, version: isAsBase ? last : version })
+        } catch (error: unknown) {
+          skipped.push(`${this.fileOf(path)}: ${reasonOf(error)}`)
+        }
+      }
+      if (scope === null) this.#known.keepOnly(entries)
+      return { entries, skipped }
+    })
+  }
+
+  /** Returns the entries, of which only folders have versions. */
+  #list(scope: Scope | null): { entries: Map<string, Entry>; skipped: string[] } {
     const entries = new Map<string, Entry>()
     const skipped: string[] = []
+    const maxEntries = this.#volume === undefined ? maxLabEntries : maxArchiveEntries
     const attempt = <T>(path: string, work: () => T): T | null => {
       try {
         return work()
@@ -101,50 +172,56 @@ export class LocalFolder {
     const walk = (folder: TreeFolder, above: string, names: readonly string[]): void => {
       for (const name of names) {
         const path = `${above}/${name}`
-        const info = isOwnFile(path) ? undefined : lstatSync(folder.pathOf(name), { throwIfNoEntry: false })
+        if (isOwnFile(path) || this.#volume?.hidden.includes(path) === true) continue
+        const info = lstatSync(folder.pathOf(name), { throwIfNoEntry: false })
         if (info === undefined) continue
-        using child = info.isDirectory() && isCopied(path) ? attempt(path, () => folder.child(name)) : null
+        const { mode, size, mtimeMs } = info
+        const isFolder = info.isDirectory() && isCopied(path, this.#versioning)
+        const isEntered = isFolder && (scope === null || !isSkipped(scope, path))
+        using child = isEntered ? attempt(path, () => folder.child(name)) : null
         // This also fails without the permission to search the folder.
         const below = child === null ? null : attempt(path, () => readdirSync(child.path))
-        const { mode, size, mtimeMs } = info
         entries.set(path, {
-          version: below === null ? null : folderVersion,
+          version: !isFolder || (isEntered && below === null) ? null : this.#versioning.folderVersionOf(mode),
           stamp: stampOf(info),
           mode,
           size,
           modified: Math.floor(mtimeMs / 1_000)
         })
-        if (entries.size > maxLabEntries) throw new Error(`it has more than ${maxLabEntries} files`)
+        if (entries.size > maxEntries) throw new Error(`it has more than ${maxEntries} files`)
         if (child !== null) walk(child, path, below ?? [])
       }
     }
-    this.#asOwner(() => {
-      using top = this.#open(this.#source, false)
-      if (top !== null) walk(top, '', readdirSync(top.path))
-    })
-    const tooLarge = oversized(entries)
-    for (const [path, entry] of entries) {
-      if (!isCopied(path) || (entry.mode & constants.S_IFMT) !== constants.S_IFREG) continue
-      try {
-        if (tooLarge.has(path)) throw new Error(`the folder exceeds ${maxFilesBytes / 2 ** 20} MiB`)
-        const version = this.#versionOf(path, entry)
-        const last = base.get(path)
-        const isAsBase =
-          last !== undefined &&
-          last !== version &&
-          last === versionOf({ data: this.#bytesOf(path), mode: entry.mode })
-        entries.set(path, { ...entry, version: isAsBase ? last : version })
-      } catch (error: unknown) {
-        skipped.push(`${this.fileOf(path)}: ${reasonOf(error)}`)
-      }
-    }
-    this.#known.keepOnly(entries)
+    using top = this.#open(this.#source, false)
+    if (top !== null) walk(top, '', readdirSync(top.path))
     return { entries, skipped }
   }
 
-  contentOf(path: string): Uint8Array {
+  /** `entry`: of {@link read}. The content of a link is its target. */
+  contentOf(path: string, entry?: Entry): Uint8Array {
+    if (entry !== undefined && isLinkMode(entry.mode))
+      return this.#inFolderOf(path, (folder) => readlinkSync(folder.pathOf(basename(path)), 'buffer'))
     const data = this.#bytesOf(path)
     return this.#inside === undefined ? data : contentAt(this.#inside + path, data)
+  }
+
+  /** Writes these files to the disk, unless they are links or gone. */
+  async flush(paths: readonly string[]): Promise<void> {
+    if (paths.length > maxSingleFlushes) return syncFileSystem(this.#lab).catch(() => undefined)
+    const flushOne = async (path: string): Promise<void> => {
+      const fd = this.#inFolderOf(path, (folder) => folder.openFile(basename(path), constants.O_RDONLY))
+      await promisify(fsync)(fd).finally(() => closeSync(fd))
+    }
+    await Promise.allSettled(paths.map(flushOne))
+  }
+
+  /** Gives a folder the mode that it has in a volume. */
+  setMode(path: string, mode: number): void {
+    if (this.#volume === undefined) return
+    this.#asOwner(() => {
+      using folder = this.#open(this.#source + path, false)
+      if (folder !== null) ignoring(withoutModes, () => chmodSync(folder.path, carriedMode(mode)))
+    })
   }
 
   /** Returns whether this process has written a file for a machine, and the user has not touched it since. */
@@ -158,7 +235,7 @@ export class LocalFolder {
    */
   write(
     path: string,
-    content: GuestFile | 'folder' | 'none',
+    content: Content | 'folder' | 'none',
     old: Entry | undefined,
     isRejected: boolean = false
   ): void {
@@ -172,7 +249,9 @@ export class LocalFolder {
       const now = lstatSync(file, { throwIfNoEntry: false })
       const isFolder = now?.isDirectory() === true
       if (isFolder && content === 'folder') return
-      const isKept = this.#written.get(path) !== old?.version
+      // The database in a volume must not leave a version of each file whenever the mirror begins again.
+      const isKept =
+        this.#volume === undefined ? this.#written.get(path) !== old?.version : !isMachineTime(now)
       const isEdit = (info: Stats): boolean => isRejected || stampOf(info) !== old?.stamp
       const remove = (): void => {
         // Writing a large file takes long enough for an edit.
@@ -191,8 +270,9 @@ export class LocalFolder {
         return
       }
       const isAppended = now !== undefined && !isEdit(now) && this.#append(path, content, now)
-      if (!isAppended) place(folder, basename(path), asPrivateAs(content, now), remove)
-      if (!isAppended || !isKept) this.#written.set(path, versionOf(content))
+      if (!isAppended)
+        place(folder, basename(path), this.#withLocalMode(content, now), remove, this.#volume !== undefined)
+      if (this.#volume === undefined && (!isAppended || !isKept)) this.#written.set(path, versionOf(content))
       const written = lstatSync(file, { throwIfNoEntry: false })
       if (written?.size === content.data.length) this.#writtenStamps.set(path, stampOf(written))
     })
@@ -206,19 +286,26 @@ export class LocalFolder {
       const file = folder.pathOf(basename(path))
       const before = lstatSync(file)
       const content = { data: this.#bytesOf(path), mode: before.mode, modified: before.mtimeMs / 1_000 }
-      place(folder, basename(path), content, () => {
+      const assertUnchanged = (): void => {
         if (stampOf(lstatSync(file)) !== stampOf(before)) throw new Error('it changed meanwhile')
-      })
+      }
+      place(
+        folder,
+        basename(path),
+        this.#withLocalMode(content, undefined),
+        assertUnchanged,
+        this.#volume !== undefined
+      )
     })
   }
 
   /** Stores a version of a file that does not take its place in the lab, and returns where. */
-  setAside(path: string, content: GuestFile, isRejected: boolean = false): string {
+  setAside(path: string, content: Content, isRejected: boolean = false): string {
     return this.#asOwner(() => {
       const aside = this.#asideOf(path, content.data.length, isRejected)
       using folder = this.#open(dirname(aside), true) as TreeFolder
       const original = ignoring(['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'], () => lstatSync(this.fileOf(path)))
-      place(folder, basename(path), asPrivateAs(content, original ?? undefined), () => undefined)
+      place(folder, basename(path), this.#withLocalMode(content, original ?? undefined), () => undefined)
       return join(this.#lab, aside)
     })
   }
@@ -235,27 +322,27 @@ export class LocalFolder {
 
   /** Returns whether a file may be a machine's, because those have times in whole seconds. */
   hasMachineTime(path: string): boolean {
-    const info = lstatSync(this.fileOf(path), { throwIfNoEntry: false })
-    return info !== undefined && info.mtimeMs % 1_000 === 0
+    return isMachineTime(lstatSync(this.fileOf(path), { throwIfNoEntry: false }))
   }
 
   #bytesOf(path: string): Uint8Array {
     return this.#withFile(path, constants.O_RDONLY, (fd) => readFileSync(fd))
   }
 
-  #versionOf(path: string, { stamp, mode }: Entry): string {
-    const known = this.#known.get(path, stamp)
+  #versionOf(path: string, entry: Entry): string {
+    const known = this.#known.get(path, entry.stamp)
     if (known !== undefined) return known
     const readMs = performance.now()
-    const version = versionOf({ data: this.contentOf(path), mode })
-    this.#known.set(path, stamp, version, readMs)
+    const version = this.#versioning.versionOf({ data: this.contentOf(path, entry), mode: entry.mode })
+    this.#known.set(path, entry, version, readMs)
     return version
   }
 
   /** Extends a file that only grew, so that a program which has it open, such as `tail -f`, reads the rest. */
-  #append(path: string, { data, mode, modified }: GuestFile, old: Stats): boolean {
+  #append(path: string, { data, mode, modified }: Content, old: Stats): boolean {
     const isPlain = old.isFile() && old.nlink === 1 && (old.mode & 0o7300) === ((mode & 0o100) | 0o200)
-    if (!isPlain || old.size > data.length) return false
+    const hasMode = this.#volume === undefined || (old.mode & 0o777) === carriedMode(mode)
+    if (!isPlain || !hasMode || isLinkMode(mode) || old.size > data.length) return false
     return this.#withFile(path, constants.O_RDWR | constants.O_APPEND, (fd) => {
       if (!readFileSync(fd).equals(data.subarray(0, old.size))) return false
       try {
@@ -269,10 +356,15 @@ export class LocalFolder {
     })
   }
 
+  /** A lab's machine gets all files with the mode 644 or 755, so its version must not open a private file of the user. */
+  #withLocalMode(file: Content, original: Stats | undefined): Content {
+    if (this.#volume !== undefined) return file
+    const isPrivate = original?.isFile() === true && (original.mode & 0o004) === 0
+    return { ...file, mode: (file.mode & (isPrivate ? 0o700 : 0o755)) | 0o600 }
+  }
+
   #withFile<T>(path: string, flags: number, work: (fd: number) => T): T {
-    return this.#asOwner(() => {
-      using folder = this.#open(dirname(this.#source + path), false)
-      if (folder === null) throw new Error('its folder is gone')
+    return this.#inFolderOf(path, (folder) => {
       const fd = folder.openFile(basename(path), flags)
       try {
         if (!fstatSync(fd).isFile()) throw new Error('it is not a plain file')
@@ -280,6 +372,14 @@ export class LocalFolder {
       } finally {
         closeSync(fd)
       }
+    })
+  }
+
+  #inFolderOf<T>(path: string, work: (folder: TreeFolder) => T): T {
+    return this.#asOwner(() => {
+      using folder = this.#open(dirname(this.#source + path), false)
+      if (folder === null) throw new Error('its folder is gone')
+      return work(folder)
     })
   }
 
@@ -293,8 +393,20 @@ export class LocalFolder {
 
   /** Opens a folder in the lab, after creating it if `creates`; null: it does not exist. Throws for a link. */
   #open(path: string, creates: boolean): TreeFolder | null {
+    const batch = this.#batch
+    if (batch?.path === path && batch.folder !== undefined) return batch.folder.child('.')
+    const folder = this.#openAgain(path, creates)
+    if (batch === null || folder === null) return folder
+    batch.folder?.[Symbol.dispose]()
+    this.#batch = { path, folder }
+    return folder.child('.')
+  }
+
+  #openAgain(path: string, creates: boolean): TreeFolder | null {
+    // A service that binds a folder above can replace any part of the path by a link.
+    using top = TreeFolder.root(this.#volume === undefined ? this.#lab : '/')
     // A lab that was moved must not look like an empty one.
-    using lab = TreeFolder.root(this.#lab)
+    using lab = top.below(this.#volume === undefined ? '' : this.#lab)
     try {
       return ignoring(creates ? [] : ['ENOENT'], () => lab.below(path, creates))
     } catch (error: unknown) {
@@ -326,30 +438,42 @@ function stampOf({ ino, mode, size, mtimeMs, ctimeMs }: Stats): string {
   return [ino, mode, size, mtimeMs, ctimeMs].join(' ')
 }
 
+function isMachineTime(info: Stats | undefined): boolean {
+  return info !== undefined && info.mtimeMs % 1_000 === 0
+}
+
 function timeOf(modified: number): number {
   return Math.min(Math.max(0, modified), Math.floor(Date.now() / 1_000))
 }
 
-/** A machine gets all files with the mode 644 or 755, so its version must not open a private file of the user. */
-function asPrivateAs(file: GuestFile, original: Stats | undefined): GuestFile {
-  const isPrivate = original?.isFile() === true && (original.mode & 0o004) === 0
-  return isPrivate ? { ...file, mode: file.mode & 0o700 } : file
-}
-
-/** Writes a file, and calls `remove` for its former version. A full disk leaves that version in its place. */
+/**
+ * Writes a file or a link, and calls `remove` for its former version. A full disk leaves that version in its place. Without
+ * `hasExactMode`, the umask applies.
+ */
 function place(
   folder: TreeFolder,
   name: string,
-  { data, mode, modified }: GuestFile,
-  remove: () => void
+  { data, mode, modified }: Content,
+  remove: () => void,
+  hasExactMode: boolean = false
 ): void {
   const temporary = folder.pathOf(`${ownPrefix}${randomBytes(6).toString('hex')}`)
   try {
-    writeFileSync(temporary, data, { flag: 'wx', mode: (mode & 0o777 & ~0o022) | 0o600 })
+    if (isLinkMode(mode)) symlinkSync(Buffer.from(data), temporary)
+    else {
+      const fd = openSync(temporary, 'wx', carriedMode(mode))
+      try {
+        writeFileSync(fd, data)
+        if (hasExactMode) ignoring(withoutModes, () => fchmodSync(fd, carriedMode(mode)))
+      } finally {
+        closeSync(fd)
+      }
+    }
     lutimesSync(temporary, timeOf(modified), timeOf(modified))
     remove()
     renameSync(temporary, folder.pathOf(name))
-  } finally {
+  } catch (error: unknown) {
     ignoring(['ENOENT'], () => unlinkSync(temporary))
+    throw error
   }
 }

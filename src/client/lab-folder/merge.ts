@@ -1,14 +1,22 @@
 /** Compares both sides of a shared folder with their base, and writes the changes of machines to the lab's folder. */
 import { reasonOf } from '#core/base/errors.ts'
 import { databaseOf, type Verdict } from '#core/files/edit-conflicts.ts'
-import { type Entry, folderVersion, isBlocked, isCopied, isFileVersion } from './entries.ts'
+import {
+  type Content,
+  type Entry,
+  isBlocked,
+  isCopied,
+  isFileVersion,
+  isFolderMode,
+  isFolderVersion
+} from './entries.ts'
 import type { GuestState } from './guest-folder.ts'
-import type { GuestFile, LocalFolder, LocalState } from './local-folder.ts'
+import type { LocalFolder, LocalState } from './local-folder.ts'
 
 export interface Merged {
   /** The base after the changes in the lab's folder. */
   readonly base: Map<string, string>
-  /** Files that were written or removed. */
+  /** The paths of the files that were written or removed. */
   readonly changed: string[]
   /** The entries that the machines must get, in this order; undefined: the user removed it. */
   readonly outgoing: Map<string, Entry | undefined>
@@ -52,13 +60,13 @@ export function mergeFolder(
     const ours = entries.get(path)
     const theirs = guest.entries.get(path)
     const last = base.get(path)
-    const file = local.fileOf(path)
     const content = contentOf(theirs, guest.contents.get(path))
     const verdict = verdicts.get(path)
     const isRejected = verdict === 'reject'
     const isConflict = isRejected || (ours?.version !== last && theirs?.version !== last)
     const setAside = (): void => {
-      if (typeof content === 'object') merged.conflicts.push({ file, aside: local.setAside(path, content) })
+      if (typeof content === 'object')
+        merged.conflicts.push({ file: local.fileOf(path), aside: local.setAside(path, content) })
     }
     if (verdict === 'postpone') return
     if (verdict === 'withhold' || isBlocked(entries, path) || (isConflict && isOtherKind(ours, theirs))) {
@@ -66,7 +74,9 @@ export function mergeFolder(
       return
     }
     if (ours?.version !== theirs?.version) {
-      if (verdict === 'send' || (theirs?.version === last && !isRejected)) {
+      // The machine's mode must not open a private folder in a conflict.
+      const keepsMode = isConflict && isFolderVersion(ours?.version) && isFolderVersion(theirs?.version)
+      if (verdict === 'send' || keepsMode || (theirs?.version === last && !isRejected)) {
         if (isConflict) setAside()
         // If the machines do not get the file now, the next pass finds no conflict.
         setVersion(base, path, theirs)
@@ -74,19 +84,23 @@ export function mergeFolder(
         return
       }
       // A folder that still has files stays, and the next pass copies it back.
-      if (theirs === undefined && ours?.version === folderVersion) base.delete(path)
+      if (theirs === undefined && isFolderVersion(ours?.version)) base.delete(path)
       local.write(path, content, ours, isRejected)
-      if ((theirs ?? ours)?.version !== folderVersion) merged.changed.push(file)
+      if (theirs !== undefined && content === 'folder') local.setMode(path, theirs.mode)
+      if (!isFolderVersion((theirs ?? ours)?.version)) merged.changed.push(path)
     }
     setVersion(base, path, theirs)
   }
   // A folder is removed after its files, and created before them.
-  const paths = [...new Set([...base.keys(), ...entries.keys(), ...guest.entries.keys()])].toSorted()
+  const all = [...new Set([...base.keys(), ...entries.keys(), ...guest.entries.keys()])]
+  const isSettled = (path: string): boolean =>
+    base.has(path) && [entries, guest.entries].every((side) => side.get(path)?.version === base.get(path))
+  const paths = all.filter((path) => !isSettled(path)).toSorted()
   const isRemoved = (path: string): boolean =>
     base.has(path) && !(entries.has(path) && guest.entries.has(path))
   const ordered = [...paths.filter(isRemoved).toReversed(), ...paths.filter((one) => !isRemoved(one))]
   // A database comes after its journals, so that no reader merges an old journal into the new file.
-  const databases = new Set(paths.filter((path) => databaseOf(path) !== path).map(databaseOf))
+  const databases = new Set(all.filter((path) => databaseOf(path) !== path).map(databaseOf))
   const isLast = (path: string): boolean =>
     databases.has(path) && isFileVersion(guest.entries.get(path)?.version)
   for (const path of [...ordered.filter((one) => !isLast(one)), ...ordered.filter(isLast)])
@@ -113,8 +127,10 @@ export function changesOf({
 }
 
 /** Returns the user's changes in a read-only folder. Nothing is written to the lab's folder. */
-export function mergeReadOnly(local: LocalFolder, guest: Pick<GuestState, 'base' | 'entries'>): Merged {
-  const { entries, skipped } = local.read()
+export function mergeReadOnly(
+  { entries, skipped }: LocalState,
+  guest: Pick<GuestState, 'base' | 'entries'>
+): Merged {
   const base = new Map(
     [...guest.base].filter(([path]) => isCopied(path) && (entries.has(path) || guest.entries.has(path)))
   )
@@ -129,12 +145,41 @@ export function mergeReadOnly(local: LocalFolder, guest: Pick<GuestState, 'base'
   return { base, changed: [], outgoing, conflicts: [], skipped, failures: [] }
 }
 
+/**
+ * Returns the changes that make a volume equal to the user's folder. With `keepsVersions`, the files of the volume that the folder
+ * never had are stored aside.
+ */
+export function replaceFiles(
+  local: LocalFolder,
+  ours: LocalState,
+  guest: GuestState,
+  keepsVersions: boolean
+): Merged {
+  const unread = new Set(guest.unread.filter((path) => !isFolderMode(guest.entries.get(path)?.mode ?? 0)))
+  const base = new Map<string, string>()
+  const entries = new Map(guest.entries)
+  for (const [path, entry] of guest.entries) {
+    const version = unread.has(path) ? 'unread' : entry.version
+    // The machine has created the folders of a new volume, as its working directory and for further mounts.
+    if (version === null || (guest.origin === 'new' && isFolderVersion(version) && !ours.entries.has(path)))
+      continue
+    base.set(path, version)
+    entries.set(path, { ...entry, version })
+  }
+  const merged = mergeReadOnly(ours, { base, entries })
+  for (const path of keepsVersions ? merged.outgoing.keys() : []) {
+    const content = contentOf(guest.entries.get(path), guest.contents.get(path))
+    if (typeof content === 'object' && base.get(path) !== guest.base.get(path)) local.setAside(path, content)
+  }
+  return merged
+}
+
 function setVersion(base: Map<string, string>, path: string, entry: Entry | undefined): void {
   if (entry?.version == null) base.delete(path)
   else base.set(path, entry.version)
 }
 
-function contentOf(entry: Entry | undefined, data: Uint8Array | undefined): GuestFile | 'folder' | 'none' {
+function contentOf(entry: Entry | undefined, data: Uint8Array | undefined): Content | 'folder' | 'none' {
   if (entry === undefined) return 'none'
   // Only a folder differs from the base without a content.
   return data === undefined ? 'folder' : { data, mode: entry.mode, modified: entry.modified }
@@ -142,5 +187,5 @@ function contentOf(entry: Entry | undefined, data: Uint8Array | undefined): Gues
 
 function isOtherKind(one: Entry | undefined, other: Entry | undefined): boolean {
   if (one === undefined || other === undefined) return false
-  return (one.version === folderVersion) !== (other.version === folderVersion)
+  return isFolderVersion(one.version) !== isFolderVersion(other.version)
 }

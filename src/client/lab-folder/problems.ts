@@ -18,7 +18,7 @@ export async function labFolderProblems(service: Service, dir: string, show: Sho
   if (lab.folder === undefined) return []
   const stranded = show.entities.filter(waitsForHost)
   const problems = [
-    ...rejectionProblems(show.name, lab.folder),
+    ...lab.homes.flatMap((home) => rejectionProblems(show.name, home)),
     ...stranded.map((machine) => waitProblem(show, machine))
   ]
   const needsSync = ({ name, state }: ShowEntity): boolean =>

@@ -13,16 +13,21 @@ export const deletionSuffix = '.deleted'
 /** Returns paths in the lab's folder. A journal counts as its database. */
 export function listRejectedEdits(lab: string): string[] {
   const folder = join(lab, rejectedFolder)
-  const list = () => readdirSync(folder, { recursive: true, withFileTypes: true })
-  const files = (ignoring(['ENOENT', 'ENOTDIR', 'EACCES'], list) ?? [])
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => join(parentPath, name))
+  const files = filesBelow(folder)
   const pathOf = (file: string): string => relative(folder, file).split(sep).slice(1).join(sep)
   const paths = files
     .toSorted()
     .map(pathOf)
     .map((path) => (path.endsWith(deletionSuffix) ? path.slice(0, -deletionSuffix.length) : path))
   return [...new Set(paths.map(databaseOf))]
+}
+
+/** Node's recursive listing would follow the links that machines have made. */
+function filesBelow(folder: string): string[] {
+  const list = () => readdirSync(folder, { withFileTypes: true })
+  return (ignoring(['ENOENT', 'ENOTDIR', 'EACCES'], list) ?? []).flatMap((entry) =>
+    entry.isDirectory() ? filesBelow(join(folder, entry.name)) : join(folder, entry.name)
+  )
 }
 
 export function describeRejectedEdit(path: string): string {

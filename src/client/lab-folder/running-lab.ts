@@ -1,15 +1,16 @@
 /**
- * Keeps the shared folders of a lab in sync with the lab's folder. A process of the user does
+ * Keeps the shared folders and binds of a lab or a Compose project in sync with its folder. A process of the user does
  * this, so that no daemon writes the files of a guest to a path of the user.
  */
 import { createHash } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import type { Plan, Show, ShowEntity } from '#api/results.ts'
 import { reasonOf } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { isInBind, type MachineBind, permissionOf } from '#core/files/lab-binds.ts'
+import { hiddenPaths, mirroredVolumesOf } from '#core/files/mirrored-volumes.ts'
 import { printable } from '#core/base/printable.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import { waitsForLostHost } from '#core/status/reasons.ts'
@@ -24,7 +25,7 @@ import { emptyFolders, filesIn, withBoundFiles, withRunningFiles } from './bound
 import { removeStates } from './copy-state.ts'
 import { FolderSync } from './folder-sync.ts'
 import { mirrorArguments } from './other-mirrors.ts'
-import { type LabFolder, type SavedFolders, saveFolders, type SaveOptions } from './save-folders.ts'
+import { homesOf, type LabFolder, type SavedFolders, saveFolders, type SaveOptions } from './save-folders.ts'
 import { LocalFolder } from './local-folder.ts'
 import { currentFolder, withCurrentBinds } from './current-files.ts'
 
@@ -63,6 +64,10 @@ export function waitsForHost({ state, reason, restart }: ShowEntity): boolean {
 function layoutOf(entity: TopologyEntity): string {
   const binds = labBindsOf(entity).filter(({ isReadOnly }) => !isReadOnly)
   return JSON.stringify(binds.length === 0 ? [] : [binds, entity.driver, entity.users])
+}
+
+function volumeNamesIn({ entities }: Topology): Set<string> {
+  return new Set(entities.flatMap(mirroredVolumesOf).map(({ name }) => name))
 }
 
 function markOf(lab: string): string {
@@ -185,8 +190,8 @@ export class RunningLab {
     const topology = this.#topology
     const lab = this.folder
     if (topology === null || lab === undefined) return null
-    const isRenewed = ({ entity, source, bind }: LabFolder): boolean =>
-      bind === undefined ? sources.includes(source) : names.includes(entity)
+    const isRenewed = ({ entity, source, bind, volume }: LabFolder): boolean =>
+      bind === undefined ? sources.includes(source) : volume === undefined && names.includes(entity)
     if (!this.#folders().some(isRenewed)) return null
     const entities = topology.entities.map((entity) =>
       names.includes(entity.name) ? withCurrentBinds(lab, entity, this.#bindsOf(entity)) : entity
@@ -221,7 +226,7 @@ export class RunningLab {
 
   /** Returns the running machines that `next` starts with new folders: other ones, or on another host. Throws ViolinError. */
   async renewedBy(next: Topology, plan: () => Promise<Plan>): Promise<string[]> {
-    if (this.writers.length === 0 || next.labFolder !== this.folder) return []
+    if (this.writers.length === 0 || next.labFolder !== this.folder || this.#hasVolumes) return []
     const [{ steps, refused }, machines] = await Promise.all([plan(), this.#machines()])
     if (refused !== undefined) return []
     const restarts = steps.filter(({ kind }) => kind === 'restart')
@@ -242,8 +247,32 @@ export class RunningLab {
     return live.length > 0 && !this.#hasMoved(next, live)
   }
 
-  #hasMoved({ labFolder }: Topology, [first]: readonly LabFolder[]): boolean {
+  /** Returns the part with the writable volumes that `next` lacks. */
+  droppedBy(next: Topology): RunningLab {
+    const { ownMirrors } = this.#topology ?? {}
+    if (this.#topology === null || ownMirrors === undefined)
+      return new RunningLab(this.#service, this.#violin, null)
+    const staying = volumeNamesIn(next)
+    const volumes = ownMirrors.volumes.filter((name) => !staying.has(name))
+    return new RunningLab(this.#service, this.#violin, {
+      ...this.#topology,
+      ownMirrors: { ...ownMirrors, volumes }
+    })
+  }
+
+  get #hasVolumes(): boolean {
+    return this.#topology?.ownMirrors !== undefined
+  }
+
+  /** The folders that can have rejected edits. */
+  get homes(): string[] {
+    return this.folder === undefined ? [] : homesOf(this.folder, this.#folders())
+  }
+
+  #hasMoved(next: Topology, [first]: readonly LabFolder[]): boolean {
+    const { labFolder } = next
     if (first === undefined || labFolder === undefined || labFolder === this.folder) return false
+    if (first.volume !== undefined) return volumeNamesIn(next).has(first.volume.name)
     const mark = markOf(labFolder)
     return first.folder.files.some(({ path }) => path === mark)
   }
@@ -264,7 +293,9 @@ export class RunningLab {
 
   /** Starts the process that repeats {@link save}. It ends at once if one runs already. `dir`: the folder of the host. */
   keepInSync(dir: string, notify: (text: string) => void): void {
-    if (this.#topology === null || this.folder === undefined || !this.hasFolders) return
+    if (this.#topology === null || this.folder === undefined) return
+    // Only the daemon says which volumes of a request this host mirrors.
+    if (!this.hasFolders && volumeNamesIn(this.#topology).size === 0) return
     const mirror = { socket: join(dir, 'api.sock'), lab: this.folder, violin: this.#topology.name }
     const { program, args } = programCommand('lab-folder', mirrorArguments(mirror))
     spawn(program, args, { stdio: 'ignore', detached: true, cwd: '/' })
@@ -307,11 +338,14 @@ export class RunningLab {
   }
 
   /** Returns the function that deletes the state of the mirror, for the time after the VIOLIN's deletion. */
-  async prepareRemoval(): Promise<() => void> {
+  async prepareRemoval(dir: string | undefined): Promise<() => void> {
     const lab = this.folder
-    if (lab === undefined || !this.hasFolders) return () => undefined
+    if (lab === undefined) return () => undefined
     const { id } = await this.#service.show({ name: this.#violin, here: true })
-    return () => removeStates(lab, id)
+    // The host's folder can still have the states of former volumes.
+    return () => {
+      for (const folder of [lab, dir ?? []].flat()) removeStates(folder, id)
+    }
   }
 
   async #machines(): Promise<Map<string, ShowEntity>> {
@@ -322,11 +356,29 @@ export class RunningLab {
   #folders(): LabFolder[] {
     return this.entities.flatMap((entity) => [
       ...this.#sharedOf(entity),
+      ...this.#volumesOf(entity),
       ...this.#bindsOf(entity).map((bind) => {
         const { path, source } = bind
         return { entity: entity.name, folder: { path, source, files: filesIn(entity, bind) }, source, bind }
       })
     ])
+  }
+
+  #volumesOf(entity: TopologyEntity): LabFolder[] {
+    const { folder: project } = this
+    const { ownMirrors } = this.#topology ?? {}
+    if (project === undefined || ownMirrors === undefined) return []
+    const granted = mirroredVolumesOf(entity).filter(({ name }) => ownMirrors.volumes.includes(name))
+    return granted.map(({ name, path, folder, isReadOnly }) => {
+      const source = relative(project, folder)
+      return {
+        entity: entity.name,
+        folder: { path, source, files: [] },
+        source,
+        bind: { path, source, isReadOnly, others: hiddenPaths(name, this.entities) },
+        volume: { name, folder, stateFolder: ownMirrors.stateFolder }
+      }
+    })
   }
 
   #bindsOf(entity: TopologyEntity): MachineBind[] {

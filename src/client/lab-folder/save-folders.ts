@@ -7,14 +7,15 @@ import { reasonOf } from '#core/base/errors.ts'
 import type { MachineBind } from '#core/files/lab-binds.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import { sharedIdentity } from '#core/spec/shared-identity.ts'
-import { hasUnfilledFolders } from '#core/status/reasons.ts'
+import { hasUnfilledFolders, waitsForPrograms } from '#core/status/reasons.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
 import { syncFileSystem } from '#process/durable.ts'
+import { isBelow } from '../base/user-file.ts'
+import type { Copy, CopyVolume, Mount, Pass } from './contract.ts'
 import { stateFolderName } from './copy-state.ts'
 import { lockFolder } from './folder-lock.ts'
-import type { Copy, FolderSync, Pass } from './folder-sync.ts'
+import { type FolderSync, homeOf } from './folder-sync.ts'
 import type { Place } from './freezes.ts'
-import type { Mount } from './guest-folder.ts'
 import { describeRejectedEdit, listRejectedEdits } from './rejected-edits.ts'
 
 /** Limit of the passes for one copy, while a program keeps opening a database in the mirror. */
@@ -40,6 +41,8 @@ export interface LabFolder {
   readonly source: string
   /** Absent: it is a shared folder. */
   readonly bind?: MachineBind
+  /** Absent: the bind belongs to a lab. */
+  readonly volume?: CopyVolume
 }
 
 export interface SaveOptions {
@@ -71,6 +74,8 @@ interface Group {
   readonly id: string
   readonly formerIds: readonly string[]
   readonly first: LabFolder
+  /** Whether the owner has stopped all its machines. */
+  readonly isStopped: boolean
   /** Those that start come first. */
   readonly users: readonly User[]
   readonly hasSiblings: boolean
@@ -89,12 +94,17 @@ export async function saveFolders(lab: Lab, options: SaveOptions): Promise<Saved
   if (starting === undefined)
     for (const group of groups) {
       results.push(
-        group.users.length === 0 ? stoppedCopy(lab, group.first) : await saveCopy(lab, group, options)
+        group.users.length === 0 ? stoppedCopy(lab, group, sync) : await saveCopy(lab, group, options)
       )
       sync.freezes.thaw(stopping)
     }
   else {
     const waiting = groups.filter(({ users }) => users[0]?.isStarting === true)
+    // A service must find what those before it have written.
+    for (const group of groups.filter((one) => waiting.some((other) => feeds(one, other)))) {
+      await saveCopy(lab, group, options)
+      sync.freezes.thaw(starting.map(({ entity }) => entity))
+    }
     // Only one pass at a time may write to a folder of the lab.
     const turns = Map.groupBy(waiting, ({ id, first }) =>
       first.bind?.isReadOnly === true ? id : first.source
@@ -103,13 +113,41 @@ export async function saveFolders(lab: Lab, options: SaveOptions): Promise<Saved
       for (const group of turn) results.push(await saveCopy(lab, group, options))
     })
   }
-  if (sync.isFinal) results.push(await finish(lab.lab))
+  if (sync.isFinal) for (const home of homesOf(lab.lab, lab.folders)) results.push(await finish(home))
   return {
     files: results.flatMap(({ files }) => files),
     skipped: results.flatMap(({ skipped }) => skipped),
     isComplete: results.every(({ isComplete }) => isComplete),
     troubles: results.flatMap(({ troubles = [] }) => troubles)
   }
+}
+
+/** Returns the folders that have replaced versions. */
+export function homesOf(lab: string, folders: readonly LabFolder[]): string[] {
+  const written = folders.flatMap(({ bind, volume }) => (bind?.isReadOnly === false ? (volume ?? []) : []))
+  return [...new Set([lab, ...written.map(({ folder }) => homeOf(lab, folder))])]
+}
+
+/** Returns whether running machines write to a volume whose folder overlaps with that of another one. */
+function feeds({ first, users: [user] }: Group, other: Group): boolean {
+  const own = first.volume?.folder
+  const theirs = other.first.volume?.folder
+  if (
+    own === undefined ||
+    theirs === undefined ||
+    user?.isStarting !== false ||
+    first.bind?.isReadOnly === true
+  )
+    return false
+  return isBelow(own, theirs) || isBelow(theirs, own)
+}
+
+/** The program of a service may fail, or stay unhealthy, until an edit arrives. */
+function hasSessions({ state, reason, canEnter }: ShowEntity, isVolume: boolean): boolean {
+  return (
+    state === 'running' ||
+    (isVolume && (canEnter === true || (state === 'booting' && waitsForPrograms(reason))))
+  )
 }
 
 function groupsOf(
@@ -124,7 +162,10 @@ function groupsOf(
     const machine = machines.get(folder.entity)
     const isStarting = startsOn.has(folder.entity)
     // A machine that waits on its new host is frozen on its former one.
-    const isRunning = machine?.state === 'running' && machine.waitsForMirrorOn === undefined
+    const isRunning =
+      machine !== undefined &&
+      hasSessions(machine, folder.volume !== undefined) &&
+      machine.waitsForMirrorOn === undefined
     return machine !== undefined && (isStarting || isRunning)
       ? [{ ...folder, host: hostOf(folder), machine, isStarting }]
       : []
@@ -137,7 +178,8 @@ function groupsOf(
     JSON.stringify([place, sharedIdentity(folder)])
   const idOf = (key: string): string => `${stateFolderName(show.id)}/${digestOf(key)}`
   const keyOf = (one: LabFolder): string => {
-    const { entity, folder, source, bind } = one
+    const { entity, folder, source, bind, volume } = one
+    if (volume !== undefined) return volume.name
     const mark = folder.files.find(({ path }) => path.startsWith(labMarkPrefix))?.path
     if (bind !== undefined) return JSON.stringify([entity, bind, mark])
     // The shared folder of a single machine moves with it.
@@ -155,6 +197,7 @@ function groupsOf(
       id: idOf(key),
       formerIds: places.map((place) => idOf(sharedKey(place, first))),
       first,
+      isStopped: all.every(({ entity }) => machines.get(entity)?.state === 'stopped'),
       users: all.flatMap(userOf).toSorted((a, b) => Number(b.isStarting) - Number(a.isStarting)),
       hasSiblings: written.filter((source) => source === first.source).length > 1
     }
@@ -169,13 +212,13 @@ function digestOf(text: string): string {
 async function saveCopy(
   { violin, lab }: Lab,
   { id, formerIds, users, hasSiblings }: Group,
-  { sync, exactFor }: SaveOptions
+  { sync, exactFor, stopping }: SaveOptions
 ): Promise<SavedFolders> {
   const [user, ...others] = users as [User, ...User[]]
-  const { entity, host, folder, source, bind, isStarting } = user
+  const { entity, host, folder, source, bind, volume, isStarting } = user
   const sharers = others
     .filter((other) => !other.isStarting)
-    .map((other): Mount => ({ violin, entity: other.entity, host, path: other.folder.path }))
+    .map((other): Mount => ({ violin, entity: other.entity, host, path: other.folder.path, volume }))
   const isReadOnly = bind?.isReadOnly === true
   const isExact = !isReadOnly && users.some((one) => exactFor.includes(one.entity))
   const unfrozen = isExact ? await sync.freezes.freeze(violin, users) : []
@@ -195,10 +238,12 @@ async function saveCopy(
     path: folder.path,
     source,
     bind,
+    volume,
     first: folder.files,
     sharers,
     hasSiblings,
     isExact,
+    isLast: isExact && users.every((one) => stopping.includes(one.entity)),
     isStarting,
     startedUnfilled: users.some(({ machine }) => hasUnfilledFolders(machine.warnings ?? []))
   }
@@ -224,9 +269,9 @@ function failure(folder: string, reason: string, isComplete: boolean): SavedFold
 async function passUntilWhole(sync: FolderSync, copy: Copy): Promise<Pass> {
   const changed = new Set<string>()
   for (let count = 1; ; count++) {
-    const { torn = [], ...pass } = await sync.pass(copy)
+    const { torn = [], hasMore = false, ...pass } = await sync.pass(copy)
     for (const file of pass.changed) changed.add(file)
-    if (torn.length > 0 && count < maxPasses) continue
+    if ((torn.length > 0 && count < maxPasses) || (hasMore && copy.isExact === true)) continue
     const reasons = torn.map((file) => `${file}: a program of this host uses it; end that, and save again`)
     return {
       ...pass,
@@ -237,14 +282,18 @@ async function passUntilWhole(sync: FolderSync, copy: Copy): Promise<Pass> {
   }
 }
 
-function stoppedCopy({ lab, folders }: Lab, { entity, folder, source, bind }: LabFolder): SavedFolders {
+function stoppedCopy({ lab, folders }: Lab, { id, first, isStopped }: Group, sync: FolderSync): SavedFolders {
+  const { entity, folder, source, bind, volume } = first
+  const notRunning = `${join(lab, source)}: ${entity} is not running`
+  if (volume !== undefined && bind?.isReadOnly === false && !sync.isSaved({ id, volume }, isStopped))
+    return { files: [], skipped: [notRunning], isComplete: false }
   // A machine's own files were saved when it stopped.
   if (bind !== undefined) return { files: [], skipped: [], isComplete: true }
   // A node that is stopped or has failed must not block `down` with a bind of its own. That copy goes to the trash.
   const isOwnBind =
     folder.path !== '/shared' &&
     folders.filter((one) => one.source === source && one.bind === undefined).length === 1
-  return { files: [], skipped: [`${join(lab, source)}: ${entity} is not running`], isComplete: isOwnBind }
+  return { files: [], skipped: [notRunning], isComplete: isOwnBind }
 }
 
 /** Makes the mirror durable, and names the rejected edits. */

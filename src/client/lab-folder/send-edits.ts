@@ -1,44 +1,63 @@
-/** Sends the changes in the lab's folder to a copy. */
-import { folderVersion, versionOf } from './entries.ts'
-import type { GuestFolder, GuestState, Update } from './guest-folder.ts'
+/** Sends the changes in the user's folder to a copy. */
+import { reasonOf } from '#core/base/errors.ts'
+import { type Entry, isFolderVersion, isFolderMode } from './entries.ts'
+import type { GuestFolder, GuestState } from './guest-folder.ts'
 import type { LocalFolder } from './local-folder.ts'
 import type { Merged } from './merge.ts'
+import type { Update } from './update-archive.ts'
+
+/** Limits of the updates in one session. The machine stores them beside the files that they replace. */
+const maxBatch = { bytes: 32 * 2 ** 20, updates: 5_000 }
 
 /** Adds the changes that arrive to the base. Returns the reasons for those that did not arrive. */
 export async function send(
   { outgoing, base }: Merged,
-  { listed }: GuestState,
+  state: GuestState,
   local: LocalFolder,
   guest: GuestFolder
 ): Promise<string[]> {
   if (outgoing.size === 0) return []
-  const versions = new Map<string, string>()
-  function* updates(): Generator<Update> {
-    for (const [path, entry] of outgoing) {
-      const stamp = listed.get(path)?.stamp ?? ''
-      if (entry === undefined) yield { path, stamp, content: 'none' }
-      else if (entry.version === folderVersion) {
-        versions.set(path, folderVersion)
-        yield { path, stamp, content: 'folder' }
-      } else
-        try {
-          const content = { data: local.contentOf(path), mode: entry.mode }
-          versions.set(path, versionOf(content))
-          yield { path, stamp, content }
-        } catch {
-          // The user removed the file meanwhile.
-        }
+  const listed = new Map(state.listed)
+  const pending = outgoing.entries()
+  const unsent: string[] = []
+  for (;;) {
+    const updates = local.inBatch(() => readBatch(pending, local, unsent))
+    if (updates.length === 0) return unsent
+    const done = await guest.update(updates, listed)
+    for (const { path, content } of updates) {
+      // A folder that still has files stays, and the next pass copies it back.
+      if (content === null && (done.has(path) || isFolderVersion(base.get(path)))) base.delete(path)
+      else if (content !== null && done.has(path)) base.set(path, guest.versioning.versionOf(content))
+      else
+        unsent.push(
+          `${local.fileOf(path)} did not reach the machines: they changed it meanwhile, or have no space`
+        )
     }
   }
-  const done = await guest.update(updates())
-  return [...outgoing].flatMap(([path, entry]) => {
-    const version = versions.get(path)
-    // A folder that still has files stays, and the next pass copies it back.
-    const isGone = entry === undefined && (done.has(path) || base.get(path) === folderVersion)
-    if (isGone) base.delete(path)
-    else if (done.has(path) && version !== undefined) base.set(path, version)
-    else
-      return `${local.fileOf(path)} did not reach the machines: they changed it meanwhile, have no space, or refuse its owner`
-    return []
-  })
+}
+
+/** Takes the next updates from `pending`. `unsent` gets the reasons for unreadable files. */
+function readBatch(
+  pending: Iterator<[string, Entry | undefined]>,
+  local: LocalFolder,
+  unsent: string[]
+): Update[] {
+  const updates: Update[] = []
+  for (let bytes = 0; bytes < maxBatch.bytes && updates.length < maxBatch.updates;) {
+    const next = pending.next()
+    if (next.done === true) break
+    const [path, entry] = next.value
+    try {
+      const data =
+        entry === undefined || isFolderMode(entry.mode) ? new Uint8Array() : local.contentOf(path, entry)
+      updates.push({
+        path,
+        content: entry === undefined ? null : { data, mode: entry.mode, modified: entry.modified }
+      })
+      bytes += data.length
+    } catch (error: unknown) {
+      unsent.push(`${local.fileOf(path)}: ${reasonOf(error)}`)
+    }
+  }
+  return updates
 }

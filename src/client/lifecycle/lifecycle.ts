@@ -54,6 +54,7 @@ export class Lifecycle {
     const renewed = await former.renewedBy(topology, () =>
       this.#service.plan({ topology, ...(update === true && { update }) })
     )
+    await this.#saveDropped(request, former.droppedBy(topology))
     const rows =
       renewed.length === 0
         ? this.#service.apply(request)
@@ -66,6 +67,22 @@ export class Lifecycle {
       // The note is no reason to fail a change that has begun.
       await this.#noteLateEdits(topology.name, former, replaced).catch(() => undefined)
     })
+  }
+
+  /** Stops the machines whose mirrored volumes a change gives up, so that the user's folders have all their files. */
+  async #saveDropped({ topology, update, timeoutMs }: Request<'apply'>, dropped: RunningLab): Promise<void> {
+    const { writers } = dropped
+    if (writers.length === 0) return
+    const { refused } = await this.#service.plan({ topology, ...(update === true && { update }) })
+    if (refused !== undefined) throw new ViolinError('refused', refused.message, refused.remedy)
+    const violin = topology.name
+    const unsaved = new ViolinError(
+      'refused',
+      `this change replaces binds of ${writers.join(', ')}, whose files are not saved`,
+      `correct the cause above, or move these files to the trash: violin down ${violin}`
+    )
+    using _frozen = await this.#beforeStop(violin, writers, () => Promise.reject(unsaved), dropped)
+    await this.#power({ violin, entity: writers, on: false, timeoutMs })
   }
 
   /** The files of the request were read while these machines wrote. New folders must begin with an exact mirror instead. */
@@ -95,7 +112,9 @@ export class Lifecycle {
 
   async #noteLateEdits(violin: string, lab: RunningLab, except: readonly string[]): Promise<void> {
     if (lab.folder === undefined) return
-    const folders = (await lab.foldersInUse()).filter(({ entity }) => !except.includes(entity))
+    const folders = (await lab.foldersInUse()).filter(
+      ({ entity, volume }) => volume === undefined && !except.includes(entity)
+    )
     for await (const line of describeLateEdits(this.#service, violin, lab.folder, folders)) this.#notify(line)
   }
 
@@ -161,7 +180,8 @@ export class Lifecycle {
     const folders = await lab.foldersInUse()
     if (folders.length > 0) await this.#save(lab)
     const hasMemory = ({ name, driver }: TopologyEntity): boolean =>
-      driverTraits[driver].checkpointsMemory && folders.some(({ entity }) => entity === name)
+      driverTraits[driver].checkpointsMemory &&
+      folders.some(({ entity, volume }) => entity === name && volume === undefined)
     if (lab.entities.some(hasMemory))
       this.#notify('the bound folders of qemu machines are rolled back, also in the folder of the lab')
     else if (folders.some(({ bind }) => bind !== undefined))
@@ -172,7 +192,7 @@ export class Lifecycle {
 
   /** Calls `confirmUnsaved` if shared files could not be saved. Its rejection prevents the deletion. */
   async delete(request: Request<'delete'>, confirmUnsaved?: () => Promise<void>): Change {
-    const removeState = await (await this.labOf(request.name)).prepareRemoval()
+    const removeState = await (await this.labOf(request.name)).prepareRemoval(this.#options.dir)
     const frozen = await this.#beforeStop(request.name, undefined, confirmUnsaved)
     return whileFrozen(this.#service.delete(request), frozen, removeState)
   }
@@ -200,14 +220,15 @@ export class Lifecycle {
 
   /**
    * Takes the steps before these machines stop, or all. Those that write to the lab's folder stay frozen, so that they write
-   * nothing after their last save.
+   * nothing after their last save. With `part`, only its folders are saved.
    */
   async #beforeStop(
     violin: string,
     names?: readonly string[],
-    confirmUnsaved?: () => Promise<void>
+    confirmUnsaved?: () => Promise<void>,
+    part?: RunningLab
   ): Promise<Freezes> {
-    const lab = await this.labOf(violin)
+    const lab = part ?? (await this.labOf(violin))
     if (names !== undefined) this.keepInSync(lab)
     const entities = lab.entities.filter(({ name }) => names?.includes(name) !== false)
     await runShutdownScripts(this.#service, violin, entities, this.#notify)

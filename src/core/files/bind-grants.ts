@@ -1,19 +1,32 @@
-/** Decides which machines may mount the folders of this host. A record alone never gives that right. */
+/** Decides which machines may mount or mirror the folders of this host. A record alone never gives that right. */
 import { ascii, hex } from '../base/derive.ts'
 import { ViolinError } from '../base/errors.ts'
-import type { Crypto } from '../base/ids.ts'
+import { findByName } from '../base/find-by-name.ts'
+import type { Crypto, HostId } from '../base/ids.ts'
 import { type BoundFolder, boundFoldersOf } from '../spec/binds.ts'
+import { isDeepEqual } from '../spec/equality.ts'
 import type { SpecEntity } from '../spec/spec.ts'
 import { canonical } from './checkpoints.ts'
+import { type MirroredVolume, mirroredVolumesOf } from './mirrored-volumes.ts'
+
+type Access = Pick<BoundFolder, 'folder' | 'isReadOnly'>
 
 /** What this host's own `up` has permitted in one VIOLIN. */
 export interface BindGrant {
-  readonly folders: readonly Pick<BoundFolder, 'folder' | 'isReadOnly'>[]
+  readonly folders: readonly Access[]
   /** The digests of the machines that may mount them. */
   readonly machines: readonly string[]
 }
 
 export const noGrant: BindGrant = { folders: [], machines: [] }
+
+/** The VIOLIN that a host applies. */
+export interface Applied {
+  readonly host: HostId
+  readonly entities: readonly SpecEntity[]
+  /** Those of the version that it replaces. */
+  readonly formerEntities: readonly SpecEntity[]
+}
 
 /**
  * Returns the grant for the machines that this host applies. Without `grantsBinds`, as for an edit in the dashboard, they get
@@ -21,14 +34,24 @@ export const noGrant: BindGrant = { folders: [], machines: [] }
  */
 export function nextGrant(
   former: BindGrant,
-  entities: readonly SpecEntity[],
+  { host, entities, formerEntities }: Applied,
   grantsBinds: boolean,
   crypto: Crypto
 ): BindGrant {
-  const machines = entities.filter(({ binds }) => binds !== undefined)
-  const folders = machines.flatMap(boundFoldersOf).map(({ folder, isReadOnly }) => ({ folder, isReadOnly }))
-  const isPermitted = ({ folder, isReadOnly }: BindGrant['folders'][number]): boolean =>
+  const isPermitted = ({ folder, isReadOnly }: Access): boolean =>
     grantsBinds || former.folders.some((one) => one.folder === folder && (isReadOnly || !one.isReadOnly))
+  // The volume may mirror a folder of another owner's computer.
+  const formerMirrors = formerEntities.flatMap(mirroredVolumesOf)
+  const isForeign = (volume: MirroredVolume): boolean =>
+    !isPermitted(volume) && formerMirrors.some((one) => isDeepEqual(one, volume))
+  const accessOf = (machine: SpecEntity): Access[] => {
+    const mounted = machine.hosts[0] === host ? boundFoldersOf(machine) : []
+    return [...mounted, ...mirroredVolumesOf(machine)]
+  }
+  const machines = entities.filter(
+    (machine) => accessOf(machine).length > 0 && !mirroredVolumesOf(machine).some(isForeign)
+  )
+  const folders = machines.flatMap(accessOf).map(({ folder, isReadOnly }) => ({ folder, isReadOnly }))
   const added = folders.find((one) => !isPermitted(one))
   if (added !== undefined)
     throw new ViolinError(
@@ -39,6 +62,17 @@ export function nextGrant(
   return { folders, machines: machines.map((machine) => digestOf(machine, crypto)) }
 }
 
+/** Returns the names of the volumes that this host may mirror. All machines that mount such a volume have the grant. */
+export function grantedMirrors(
+  entities: readonly SpecEntity[],
+  hasGrant: (machine: SpecEntity) => boolean
+): string[] {
+  const names = new Set(entities.flatMap(mirroredVolumesOf).map(({ name }) => name))
+  return [...names].filter((name) =>
+    entities.every((machine) => findByName(machine.volumes ?? [], name) === undefined || hasGrant(machine))
+  )
+}
+
 /** Returns false also after another owner has changed what the machine runs or mounts. */
 export function isGranted({ machines }: BindGrant, machine: SpecEntity, crypto: Crypto): boolean {
   return machines.includes(digestOf(machine, crypto))
@@ -46,7 +80,7 @@ export function isGranted({ machines }: BindGrant, machine: SpecEntity, crypto: 
 
 function digestOf(machine: SpecEntity, crypto: Crypto): string {
   const { name, binds, image, container, env, files, run, shared, volumes } = machine
-  const mounts = volumes?.map(({ path, name }) => [path, name])
+  const mounts = volumes?.map(({ path, name, mirror }) => [path, name, mirror])
   const text = JSON.stringify(
     [name, binds, image.hash, container, env, files, run, shared, mounts],
     canonical

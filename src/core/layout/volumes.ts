@@ -33,7 +33,9 @@ const maxNamed = 3
 export function newlyMounted({ entities, hasOwnVolumes }: Topology, current: Spec | null): string[] {
   if (hasOwnVolumes) return []
   const mounted = namedVolumesOf(current)
-  const names = entities.flatMap(({ volumes = [] }) => volumes.flatMap(({ name }) => name ?? []))
+  const names = entities.flatMap(({ volumes = [] }) =>
+    volumes.flatMap(({ name, mirror }) => (mirror === undefined ? (name ?? []) : []))
+  )
   return [...new Set(names)].filter((name) => !mounted.has(name))
 }
 
@@ -78,23 +80,28 @@ export function resolveVolumes(
   const usedNames = new Set(previous?.entities.flatMap(({ volumes = [] }) => volumes.map(({ name }) => name)))
   const volumeOf = (group: readonly Use[]): Volume => {
     const { machine, mount } = group[0] as Use
-    const { name } = mount
+    const { name, mirror } = mount
     const existing =
       name === undefined
         ? formerOf(machine)?.volumes?.find(({ path, scope }) => scope === 'machine' && path === mount.path)
         : (named.get(name) ?? idle.get(name))
-    if (existing !== undefined) return { ...existing, format: fittingFormat(existing, group, topology.name) }
+    assertOneKind(group, existing)
+    // The folder of a mirror changes when the user moves the project.
+    if (existing !== undefined)
+      return { ...existing, format: fittingFormat(existing, group, topology.name), ...(mirror && { mirror }) }
     const sharedFolder = group.map((use) => replacedFolder(use, formerOf(use.machine))).find(Boolean)
     const format = bestFormat(group)
+    const isTemporary = mirror !== undefined || topology.hasOwnVolumes === true
     return fromFields<Volume>({
       name: name ?? reserveName(machine.name, usedNames),
-      scope: name === undefined ? 'machine' : topology.hasOwnVolumes && 'violin',
+      scope: name === undefined ? 'machine' : isTemporary ? 'violin' : undefined,
       format: format === 'disk' && sharedFolder !== undefined ? 'folder' : format,
       since: nextVersion,
       keptOn: undefined,
       from: undefined,
       replaces: undefined,
-      sharedFolder
+      sharedFolder,
+      mirror
     })
   }
   const groups = Map.groupBy(uses, ({ machine, mount }) => mount.name ?? `${machine.name}:${mount.path}`)
@@ -113,6 +120,18 @@ export function resolveVolumes(
   return resolved
 }
 
+/** A mirror would replace the files of a plain volume, or carry the writes of a machine that has no bind. */
+function assertOneKind(group: readonly Use[], existing: Volume | undefined): void {
+  const { name, mirror } = (group[0] as Use).mount
+  const keepsKind = existing === undefined || (existing.mirror === undefined) === (mirror === undefined)
+  if (keepsKind && group.every(({ mount }) => mount.mirror === mirror)) return
+  throw new ViolinError(
+    'topology-invalid',
+    `the volume ${name} stands for a bind only in some of its mounts`,
+    'give one of them another name'
+  )
+}
+
 function reserveName(machine: string, used: Set<string>): string {
   let number = 1
   while (used.has(`${machine}+${number}`)) number++
@@ -124,7 +143,7 @@ function reserveName(machine: string, used: Set<string>): string {
 function replacedFolder({ mount }: Use, former: SpecEntity | undefined): string | undefined {
   const folder = former?.shared?.find(({ path }) => path === mount.path)
   const beganEmpty = folder !== undefined && (folder.archive?.entries ?? folder.files.length) === 0
-  return beganEmpty ? sharedIdentity(folder) : undefined
+  return beganEmpty && mount.mirror === undefined ? sharedIdentity(folder) : undefined
 }
 
 function bestFormat(group: readonly Use[]): VolumeFormat {

@@ -49,6 +49,6 @@ export const recordFormats = {
   computedRoutes: 31,
   /** Volumes, and further mounts of a machine. */
   volumes: 32,
-  /** Folders of the user that a machine mounts. */
+  /** Folders of the user that a machine mounts, or that a volume mirrors. */
   binds: 33
 } as const

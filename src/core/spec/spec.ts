@@ -214,6 +214,8 @@ export interface Topology extends ViolinWords {
    * It replaces `labFolder`, which stands for all of them.
    */
   readonly ownLab?: { readonly folder: string; readonly sources: readonly string[] }
+  /** From the daemon: the volumes whose mirrors its own `up` has granted, and the folder for the state of these mirrors. */
+  readonly ownMirrors?: { readonly stateFolder: string; readonly volumes: readonly string[] }
   /** Only the host that applies the topology stores them. */
   readonly checks?: readonly Check[]
   /** Hosts, by name or id: machines without `on:` run whole on one of them, or else on several (placement/whole.ts). */

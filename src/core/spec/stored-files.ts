@@ -98,8 +98,8 @@ export function withFileSets(
 }
 
 /** Returns whether a path inside an entity is absolute, normalised and without control characters. */
-export function isEntityPath(path: string): boolean {
-  return path.length <= specLimits.path && /^(?:\/(?!\.\.?(?:\/|$))[^/\0-\x1f\x7f]+)+$/.test(path) // oxlint-disable-line no-control-regex
+export function isEntityPath(path: string, maxLength: number = specLimits.path): boolean {
+  return path.length <= maxLength && /^(?:\/(?!\.\.?(?:\/|$))[^/\0-\x1f\x7f]+)+$/.test(path) // oxlint-disable-line no-control-regex
 }
 
 /** Returns the folders above a relative path, the highest first. */

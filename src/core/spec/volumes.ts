@@ -8,13 +8,15 @@ export interface VolumeMount {
   readonly path: string
   /** Absent: the volume is anonymous, and belongs to this machine and path. */
   readonly name?: string
+  /** The folder of the user that a named volume stands for (files/mirrored-volumes.ts). */
+  readonly mirror?: string
 }
 
 /** A virtual machine stores owners only on a disk, and no second machine can mount that. */
 export const volumeFormats = ['folder', 'folder with owners', 'disk'] as const
 export type VolumeFormat = (typeof volumeFormats)[number]
 
-/** An anonymous volume ends with its machine's mount, and the named one of an experiment or a class with its last mount. */
+/** An anonymous volume ends with its machine's mount, and that of a bind, an experiment or a class with its last mount. */
 export const volumeScopes = ['machine', 'violin'] as const
 
 /** A mount with its volume. All mounts of one volume differ only in `path`. */
@@ -35,9 +37,14 @@ export interface SpecVolume {
   readonly replaces?: number
   /** The identity of the shared folder whose files it begins with (shared-identity.ts). */
   readonly sharedFolder?: string
+  /** As in {@link VolumeMount}. */
+  readonly mirror?: string
 }
 
 export const maxVolumeName = 100
+
+/** The folder in a volume that machines mount. Their copies for a new volume are beside it (slice/machines/mounts.sh). */
+export const volumeData = 'data'
 
 /** Accepts the names that Docker accepts. */
 export function isVolumeName(name: string): boolean {
@@ -61,8 +68,8 @@ export function volumesOf({ volumes = [] }: { readonly volumes?: readonly SpecVo
   return [...new Map(volumes.map((volume) => [volume.name, volume])).values()]
 }
 
-export function mountOf({ path, name, scope }: SpecVolume): VolumeMount {
-  return scope === 'machine' ? { path } : { path, name }
+export function mountOf({ path, name, scope, mirror }: SpecVolume): VolumeMount {
+  return scope === 'machine' ? { path } : { path, name, ...(mirror && { mirror }) }
 }
 
 interface Mounter {

@@ -1,10 +1,11 @@
 /** Stores which folders this host's own `up` has granted to machines, and keeps all other machines with binds from starting. */
 import { existsSync, realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
+import type { Service } from '#api/contract.ts'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { ViolinId } from '#core/base/ids.ts'
-import { type BindGrant, isGranted, nextGrant, noGrant } from '#core/files/bind-grants.ts'
+import { type BindGrant, grantedMirrors, isGranted, nextGrant, noGrant } from '#core/files/bind-grants.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import { asText } from '#store/codecs.ts'
@@ -32,30 +33,37 @@ export class Binds {
     this.#grants = new Table(parts.store, 'bind-grants', asText)
   }
 
-  /** Returns why this host cannot mount a folder, which may not exist yet; null: it can. Throws ViolinError `refused`. */
-  async problemOf(folder: string): Promise<string | null> {
-    this.#assertNotOwn(folder)
+  /** Checks folders, which may not exist yet. Throws ViolinError `refused`. */
+  async check(folders: readonly string[]): ReturnType<Service['checkBinds']> {
+    for (const folder of folders) this.#assertNotOwn(folder)
     // A test must not change the files of its project.
-    if (this.#parts.isTemporary) return 'this host is temporary'
-    let existing = folder
-    while (!existsSync(existing)) existing = dirname(existing)
-    return tryBind(existing).then(
-      () => null,
-      (error: unknown) => `this host cannot mount it (${reasonOf(error)})`
-    )
+    if (this.#parts.isTemporary)
+      return { problems: folders.map(() => 'this host is temporary'), isTemporary: true }
+    return { problems: await Array.fromAsync(folders, mountProblem) }
   }
 
   /** Returns the grant that this host's `up` of a topology gives. `spec` has all files. Throws ViolinError `refused`. */
-  grantFor(violin: ViolinId | undefined, { grantsBinds, hasOwnVolumes }: Topology, spec: Spec): BindGrant {
-    const own = spec.entities.filter(({ hosts }) => hosts[0] === this.#parts.host.identity.id)
+  grantFor(
+    violin: ViolinView | null,
+    { grantsBinds, hasOwnVolumes }: Topology,
+    { entities }: Spec
+  ): BindGrant {
     const grant = nextGrant(
-      this.#grantOf(violin),
-      own,
+      this.#grantOf(violin?.id),
+      { host: this.#parts.host.identity.id, entities, formerEntities: violin?.spec?.entities ?? [] },
       grantsBinds === true && hasOwnVolumes !== true,
       crypto
     )
     for (const { folder } of grant.folders) this.#assertNotOwn(folder)
     return grant
+  }
+
+  mirrorsOf(violin: ViolinView): Pick<Topology, 'ownMirrors'> {
+    const { entities = [] } = this.#parts.specOf(violin) ?? {}
+    const volumes = grantedMirrors(entities, (machine) => this.#isGranted(violin.id, machine))
+    return volumes.length === 0
+      ? {}
+      : { ownMirrors: { stateFolder: realpathSync.native(this.#parts.dir), volumes } }
   }
 
   /** Permits the machines of the next version beside the present ones, so that none stops while that version is signed. */
@@ -77,13 +85,18 @@ export class Binds {
     // A slice leaves a machine with `fileSets` as it is.
     if (binds === undefined || fileSets !== undefined) return null
     const machine = findByName(this.#parts.specOf(violin)?.entities ?? [], name)
-    const isPermitted = (one: SpecEntity): boolean => isGranted(this.#grantOf(violin.id), one, crypto)
     const remedy = `run \`violin up\` with its Compose file on ${this.#parts.host.identity.name}`
-    if (machine === undefined || !this.#verdicts.getOrInsertComputed(machine, isPermitted))
+    if (machine === undefined || !this.#isGranted(violin.id, machine))
       return `its host has not permitted this version of it to mount ${binds[0]?.folder}; ${remedy}`
     if (isRunning) return null
     const missing = binds.find(({ folder }) => !existsSync(folder) || realpathSync.native(folder) !== folder)
     return missing === undefined ? null : `${missing.folder} is missing, or has become a link; ${remedy}`
+  }
+
+  #isGranted(violin: ViolinId, machine: SpecEntity): boolean {
+    return this.#verdicts.getOrInsertComputed(machine, () =>
+      isGranted(this.#grantOf(violin), machine, crypto)
+    )
   }
 
   #grantOf(violin: ViolinId | undefined): BindGrant {
@@ -100,4 +113,13 @@ export class Binds {
         'bind another folder'
       )
   }
+}
+
+function mountProblem(folder: string): Promise<string | null> {
+  let existing = folder
+  while (!existsSync(existing)) existing = dirname(existing)
+  return tryBind(existing).then(
+    () => null,
+    (error: unknown) => `this host cannot mount it (${reasonOf(error)})`
+  )
 }

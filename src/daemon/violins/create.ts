@@ -87,7 +87,7 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
       const { name, timeoutMs, trash: keeps } = request
       return volumes.withDeletion(request, trash.reporting(name, topologies.delete(name, timeoutMs), keeps))
     },
-    topology: ({ name, withOwnLab = false }) => localTopology(violins, topologies, name, withOwnLab),
+    topology: ({ name, withOwnLab = false }) => localTopology(needs, topologies, name, withOwnLab),
     show: ({ name, here = false, brief = false }) =>
       here || brief ? violins.show(name, brief ? 'brief' : 'prompt') : show(needs, name),
     wait: (request) => wait(needs, request),
@@ -104,9 +104,7 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
       'capture' in request ? capture(sessionParts, request) : session(sessionParts, request),
     logs: (request) => readLogs({ ...sessionParts, logs: needs.logs }, request),
     volumes: (request) => volumes.list(request),
-    checkBinds: async ({ folders }) => ({
-      problems: await Array.fromAsync(folders, (one) => needs.binds.problemOf(one))
-    }),
+    checkBinds: ({ folders }) => needs.binds.check(folders),
     removeVolumes: (request) => volumes.remove(request),
     trash: (request) => trash.onAllHosts({ ...request, action: 'list' }),
     forecastTrash: (request) => trash.forecast(request),
@@ -119,14 +117,20 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
 
 /** Returns a topology with the parts that only this host stores. */
 async function localTopology(
-  violins: Status['violins'],
+  { violins, binds }: { readonly violins: Status['violins']; readonly binds: Binds },
   topologies: Topologies,
   name: string,
   withOwnLab: boolean
 ): Promise<Topology> {
-  const { id } = violins.find(name)
+  const violin = violins.find(name)
+  const { id } = violin
   const topology = violins.topology(name)
   const checks = topologies.checksOf(id)
   const lab = topologies.labs.fieldsOf(id, topology, withOwnLab)
-  return { ...topology, ...(checks.length === 0 ? {} : { checks }), ...lab }
+  return {
+    ...topology,
+    ...(checks.length === 0 ? {} : { checks }),
+    ...lab,
+    ...(withOwnLab && binds.mirrorsOf(violin))
+  }
 }

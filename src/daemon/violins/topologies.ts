@@ -332,7 +332,7 @@ export class Topologies {
     const existing = this.#planner.findExisting(topology.name)
     this.#editor.assertOwnerValid(existing)
     const planned = await this.#planner.resolve(opened, existing, update)
-    const grant = this.#parts.binds.grantFor(existing?.id, topology, planned.loaded)
+    const grant = this.#parts.binds.grantFor(existing, topology, planned.loaded)
     const next = await this.#nextSpec(topology, planned, update !== 'none')
     const afterMoves = { spec: withoutFormerHosts(next), loaded: withoutFormerHosts(planned.loaded) }
     const forecast = await this.#parts.dryRuns.ofVersion({ ...planned, ...afterMoves }, topology.labFolder)

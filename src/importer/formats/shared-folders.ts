@@ -78,7 +78,9 @@ export function withBindMarks(node: Node, notes: Notes): Node {
       .concat(node.frr === null ? [] : vtyshPath)
       .filter((one) => one.startsWith(`${path}/`))
     const own = [bindMark(bind), ...others.map(otherMark)]
-    const why = own.every(isEntityPath) ? whyCopy(node, bind) : 'its path is too long or not valid'
+    const why = own.every((mark) => isEntityPath(mark))
+      ? whyCopy(node, bind)
+      : 'its path is too long or not valid'
     if (why === null) return own
     notes.add(
       place,

@@ -1,12 +1,12 @@
 /** The commands (`sh -e`, with busybox) that mount the volumes, binds, shared folders and tmpfs of a machine, for all drivers. */
 import { quote, withVariables } from '#core/base/shell.ts'
 import { isInstalled } from '#core/files/corrections.ts'
+import { mirrorMount, mirrorMounts } from '#core/files/mirrored-volumes.ts'
 import { isNamespace } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { parseTmpfs } from '#core/spec/tmpfs.ts'
-import { type SpecVolume, volumesOf } from '#core/spec/volumes.ts'
+import { type SpecVolume, volumeData, volumesOf } from '#core/spec/volumes.ts'
 import { readShellFile } from '#process/shell-file.ts'
-import { volumeData } from '../shared-name.ts'
 import type { MachineSetup } from './contract.ts'
 import { boundFoldersOf } from '#core/spec/binds.ts'
 
@@ -37,8 +37,8 @@ function isBelow(path: string, folder: string): boolean {
   return path.startsWith(`${folder}/`)
 }
 
-/** Returns the commands that follow the installation of files. They empty {@link startMounts} of these mounts. */
-export function mountCommands(entity: SpecEntity): string[] {
+/** Returns the commands that follow the installation of files. They empty {@link startMounts} of these mounts. `user` runs the program. */
+export function mountCommands(entity: SpecEntity, user: string): string[] {
   const { shared = [], volumes = [], binds = [], container = {} } = entity
   const tmpfs = (container.tmpfs ?? []).map(parseTmpfs)
   if (shared.length + volumes.length + binds.length + tmpfs.length === 0) return []
@@ -78,7 +78,12 @@ export function mountCommands(entity: SpecEntity): string[] {
     ...all
       .filter(({ format }) => format === 'disk')
       .map((one, number) => `attach_disk ${number} ${mountOf(one)}`),
-    ...volumes.flatMap((one) => fillCommands(entity, one, mountOf(one), files)),
+    ...volumes.flatMap((one) =>
+      one.mirror === undefined ? fillCommands(entity, one, mountOf(one), files) : []
+    ),
+    ...all.flatMap((one) =>
+      one.mirror === undefined ? [] : mirrorCommands(entity, one, mountOf(one), user)
+    ),
     ...adoptCommands(entity),
     ...asides.map(({ path, aside }) => `cover ${quote(path)} ${aside}`),
     ...mounts.toSorted((a, b) => a.path.length - b.path.length).map(({ command }) => command),
@@ -94,6 +99,20 @@ function adoptCommands(entity: SpecEntity): string[] {
   return boundFoldersOf(entity).flatMap(({ isReadOnly }, index) =>
     isReadOnly ? [] : `adopt_if_empty ${bindMount(index)} ${quote(user)}`
   )
+}
+
+/** As a mounted folder would, the volume hides the files of the image. The mirror gives new files the owner of their folder. */
+function mirrorCommands(entity: SpecEntity, { name }: SpecVolume, mount: string, user: string): string[] {
+  return [
+    `mkdir -p ${mount}/${volumeData}`,
+    ...(user !== '' && hasUsers(entity) ? [`adopt_if_empty ${mount}/${volumeData} ${quote(user)}`] : []),
+    `mkdir -p -m 700 ${mirrorMounts}`,
+    `cover ${mount} ${quote(mirrorMount(name))}`
+  ]
+}
+
+function hasUsers(entity: SpecEntity): boolean {
+  return !isNamespace(entity) || entity.users === true
 }
 
 function fillCommands(
@@ -114,10 +133,9 @@ export function protectCommands(entity: SpecEntity): string[] {
   // As binds and volumes in Docker, these stay writable in a read-only root.
   const spared = [...entity.files.filter(isInstalled).map(({ path }) => path), ...volumes]
   const spare = ['spare_from_root', ...spared.filter((path) => !readOnly.includes(path)).map(quote)].join(' ')
-  const hasUsers = !isNamespace(entity) || entity.users === true
   return [
     ...Object.entries(permissions).flatMap(([path, { owner, mode }]) => [
-      ...(owner === undefined || !hasUsers ? [] : [`chown ${quote(owner)} ${quote(path)}`]),
+      ...(owner === undefined || !hasUsers(entity) ? [] : [`chown ${quote(owner)} ${quote(path)}`]),
       ...(mode === undefined ? [] : [`chmod ${mode} ${quote(path)}`])
     ]),
     ...(readOnly.includes('/') ? [`mkdir -p ${quote(workdir)}`, spare] : []),

@@ -71,6 +71,7 @@ function hasStoredFiles({ files }: Pick<SpecEntity, 'files'>): boolean {
 export function storedFilesScript(
   entity: SpecEntity,
   written: SpecEntity['files'],
+  user: string,
   bindCommands: readonly string[] = []
 ): string {
   const { volumes = [] } = entity.container ?? {}
@@ -78,7 +79,7 @@ export function storedFilesScript(
   const creation = volumes
     .map((path) => `[ -e ${quote(path)} ] || (umask 022; mkdir -p -m 777 ${quote(path)})\n`)
     .join('')
-  const mounting = mountCommands(entity)
+  const mounting = mountCommands(entity, user)
   const protecting = protectCommands(entity)
   if (!hasStoredFiles(entity) && mounting.length + protecting.length + bindCommands.length === 0)
     return creation

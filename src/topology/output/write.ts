@@ -176,9 +176,11 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, output: Output)
   })
 }
 
-function volumeMap({ volumes = [], binds = [] }: TopologyEntity): Record<string, string> {
+function volumeMap({ volumes = [], binds = [] }: TopologyEntity): Record<string, unknown> {
   return Object.fromEntries([
-    ...volumes.map(({ path, name = '' }) => [path, name] as const),
+    ...volumes.map(
+      ({ path, name = '', mirror }) => [path, mirror === undefined ? name : { name, mirror }] as const
+    ),
     ...binds.map(({ path, folder }) => [path, folder] as const)
   ])
 }

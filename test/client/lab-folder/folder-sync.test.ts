@@ -1,6 +1,5 @@
-/** Tests how a shared folder and the folder of its lab follow each other. A shell in a temporary folder stands for the machine. */
+/** Tests how a shared folder and the folder of its lab follow each other. */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import {
   appendFileSync,
   chmodSync,
@@ -19,73 +18,26 @@ import {
   utimesSync,
   writeFileSync
 } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
-import { Duplex, PassThrough } from 'node:stream'
+import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import type { Service } from '#api/contract.ts'
 import { CopyStateFile } from '#client/lab-folder/copy-state.ts'
 import { formerBasePath, versionOf } from '#client/lab-folder/entries.ts'
-import { type Copy, FolderSync } from '#client/lab-folder/folder-sync.ts'
+import type { Copy } from '#client/lab-folder/contract.ts'
+import { FolderSync } from '#client/lab-folder/folder-sync.ts'
 import { LocalFolder } from '#client/lab-folder/local-folder.ts'
-import {
-  encodeSessionFrame,
-  type FreezeRequest,
-  SessionDecoder,
-  sessionFrameType,
-  type SessionRequest
-} from '#core/base/session.ts'
-import { busyboxPath } from '#process/guest-system.ts'
+import type { FreezeRequest, SessionRequest } from '#core/base/session.ts'
 import { takesChanges } from '#core/files/lab-paths.ts'
 import { fileNeeds, needs } from '../../support/abilities.ts'
 import type { ShowEntity } from '#api/results.ts'
 import { saveFolders } from '#client/lab-folder/save-folders.ts'
 import { scratchFolder } from '../../support/scratch-folder.ts'
+import { session, type Texts, textsOf, write } from './shell-machine.ts'
 
 await fileNeeds('the guest system')
 
-type Texts = Readonly<Record<string, string>>
-
 const asRoot = needs('root')
 const labMark = '.violin-lab-0123abcd'
-
-/** `run` stands for the machine's /run. */
-function session(run: string, { argv }: SessionRequest): Promise<Duplex> {
-  const words = argv.map((word) => word.replace(/^\/run\/violin\//, `${run}/`))
-  const child = spawn(busyboxPath, words, { stdio: ['pipe', 'pipe', 'ignore'] })
-  const readable = new PassThrough()
-  const writable = new PassThrough()
-  const decoder = new SessionDecoder()
-  child.stdin.on('error', () => undefined)
-  writable.on('data', (chunk: Buffer) => {
-    for (const { type, payload } of decoder.push(chunk))
-      if (type === sessionFrameType.stdin) child.stdin.write(Buffer.from(payload))
-      else child.stdin.end()
-  })
-  child.stdout.on('data', (data: Buffer) => readable.write(encodeSessionFrame(sessionFrameType.stdout, data)))
-  child.on('close', (status) =>
-    readable.end(encodeSessionFrame(sessionFrameType.exit, Uint8Array.of(0, 0, 0, status ?? 1)))
-  )
-  return Promise.resolve(Duplex.from({ readable, writable } as never).on('error', () => undefined))
-}
-
-function write(folder: string, texts: Texts): void {
-  mkdirSync(folder, { recursive: true })
-  for (const [name, text] of Object.entries(texts)) {
-    mkdirSync(dirname(join(folder, name)), { recursive: true })
-    writeFileSync(join(folder, name), text)
-  }
-}
-
-function textsOf(...folders: string[]): Texts {
-  return Object.fromEntries(
-    folders.flatMap((folder) =>
-      readdirSync(folder, { recursive: true, withFileTypes: true })
-        .filter((entry) => entry.isFile() && !entry.name.startsWith('.violin-'))
-        .map(({ parentPath, name }) => join(parentPath, name))
-        .map((file) => [relative(folder, file), readFileSync(file, 'utf8')])
-    )
-  )
-}
 
 function labOf(t: TestContext, first: Texts, owner?: number) {
   const root = scratchFolder(t)

@@ -221,19 +221,26 @@ test('only the own `up` of a Compose file grants a folder, and another owner can
   await violin(['down', folder, '--yes'])
 })
 
-test('a folder is a copy for all services if one is a virtual machine, and no mount hides a copy', async () => {
+test('a mounted folder and its mirror in a virtual machine exchange files', async () => {
   const service = (name: string, words = '') =>
     `${name}: { ${idle}, volumes: ['./app:/app'], x-violin: { ${words} } }`
-  const folder = project('root', 'copies', `${service('a')}, ${service('b', 'driver: uml')}`, {
+  const folder = project('games', 'mixed', `${service('a')}, ${service('b', 'driver: uml')}`, {
     'app/x': 'x'
   })
-  assert.match((await violin(['up', folder])).stderr, /\.\/app is a copy, because b is a virtual machine/)
-  await sh('copies/a', 'echo written >/app/y')
-  const { stderr } = await violin(['up', project('root', 'copies', service('a')), '--yes'])
-  assert.match(stderr, /a may have written there/)
-  assert.equal(await sh('copies/a', 'cat /app/y'), 'written')
-  assert.deepEqual(readdirSync(join(folder, 'app')), ['x'])
-  await violin(['down', folder, '--yes'])
+  const { violin: asUser, sh: inService } = users.games
+  assert.match((await asUser(['up', folder])).stderr, /\.\/app is mirrored, because b is a virtual machine/)
+  await inService('mixed/a', 'echo one >/app/y')
+  await until(
+    'the file',
+    () => inService('mixed/b', '[ ! -e /app/y ] || echo two >/app/z; ls /app'),
+    (names) => names.includes('z')
+  )
+  await until(
+    'the answer',
+    () => inService('mixed/a', 'cat /app/*'),
+    (text) => text === 'xone\ntwo'
+  )
+  await asUser(['down', folder])
 })
 
 test('a temporary host changes no file of the project', async () => {

@@ -67,7 +67,7 @@ test('`plan` names inherited variables, and shows none of their values', async (
 })
 
 for (const driver of ['netns', 'uml'])
-  test(`volumes survive an edit of the source, which restarts only a service with a copy: ${driver}`, async () => {
+  test(`volumes survive an edit of the source, which restarts no service: ${driver}`, async () => {
     const text = `services:
   a: { ${idle}, volumes: ["./src:/app", "/app/modules", "./data:/data", "both:/both"] }
   b: { ${idle}, volumes: ["both:/other"] }
@@ -82,7 +82,7 @@ volumes: { both: {} }`
     assert.equal(await sh(`${driver}/b`, 'cat /other/b'), 'both/b')
     writeFiles(folder, { 'src/main': 'two' })
     const { stdout } = await violin(['plan', folder])
-    assert.equal(stdout.includes('/app'), driver === 'uml')
+    assert.doesNotMatch(stdout, /restart/)
     await up()
     assert.equal(
       await sh(`${driver}/a`, 'cat /app/main /app/modules/m /data/d /both/b'),

@@ -8,7 +8,7 @@ import { inside, succeeded } from '../../support/world.ts'
 
 export const idle = 'image: "app:1", command: [sleep, "9999"], stop_grace_period: 1s'
 
-export async function importApp(host: LabHost, version: string): Promise<void> {
+export async function importApp(host: LabHost, version: string, stopSignal = 'SIGKILL'): Promise<void> {
   const web = { uid: 1000, gid: 1001 }
   const layer = await layerOf([
     [
@@ -23,7 +23,7 @@ export async function importApp(host: LabHost, version: string): Promise<void> {
     ['declared/seed', 'declared\n', { mode: 0o644 }]
   ])
   const path = join(host.folder, '../app.tar')
-  const config = { Volumes: { '/declared': {} }, StopSignal: 'SIGKILL' }
+  const config = { Volumes: { '/declared': {} }, StopSignal: stopSignal }
   writeFileSync(path, await dockerArchive({ layers: [layer], reference: 'app:1', config }))
   await host.violin('image', 'import', path)
 }

@@ -1,15 +1,25 @@
-/** Chooses the folders of a Compose project that this host mounts, and prepares them. */
-import { existsSync, mkdirSync, readdirSync, realpathSync } from 'node:fs'
+/** Chooses the folders of a Compose project that this host mounts or mirrors, and prepares them. */
+import { hash } from 'node:crypto'
+import { existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import { ignoring, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
+import { mirroredVolumesOf } from '#core/files/mirrored-volumes.ts'
 import { isBindFolder } from '#core/spec/binds.ts'
 import type { Topology } from '#core/spec/spec.ts'
-import { type BindUse, findBindUses, placingProblem, withOverlaps } from '#importer/formats/compose/binds.ts'
+import {
+  type BindUse,
+  copyReason,
+  findBindUses,
+  mirrorReason,
+  withMirrors,
+  withOverlaps
+} from '#importer/formats/compose/binds.ts'
 import { volumeNameFor } from '#importer/formats/compose/mounts.ts'
-import type { PlacingOptions } from '#importer/formats/compose/placing.ts'
+import { Placing, type PlacingOptions } from '#importer/formats/compose/placing.ts'
 import { isBelow } from '../../base/user-file.ts'
+import { LocalFolder } from '../../lab-folder/local-folder.ts'
 import type { ConfirmOutside } from '../used-files.ts'
 import { formerVolumesOf } from './former-volumes.ts'
 import type { OpenProject } from './open.ts'
@@ -34,42 +44,63 @@ export class ProjectBinds {
     this.#uses = findBindUses(open.project, futureRealPath)
   }
 
-  /** Returns the uses that can be mounts according to the file alone. Their folders are not read. */
+  /** Returns the uses that need no copy according to the file alone. Their folders are not read. */
   likely(driverOf: PlacingOptions['driverOf']): BindUse[] {
-    const problems = this.#problemsOf((use) =>
-      placingProblem(use, this.#open.project, { host: null, driverOf, isHere: () => true })
-    )
+    const placing = new Placing(this.#open.project, { host: null, driverOf })
+    const problems = this.#problemsOf((use) => copyReason(use, placing))
     return this.#uses.filter((use) => !problems.has(use))
   }
 
-  /** Returns the uses that are mounts, and adds a note for each other one. Throws ViolinError. */
+  /** Returns the uses that are mounted or mirrored, and adds a note for each one that is not mounted. Throws ViolinError. */
   async choose(situation: BindSituation): Promise<BindUse[]> {
     if (this.#uses.length === 0) return []
     const { service, name, host, hostName, running } = situation
-    const isHere = (on: string | null): boolean => on === host || on === hostName
+    const { project, reader, used } = this.#open
+    const placing = new Placing(project, situation)
     const folders = [...new Set(this.#uses.map(({ folder }) => folder))].filter(isBindFolder)
     const [checked, volumes] = await Promise.all([
       service.checkBinds({ folders }),
       this.#volumeNames(situation)
     ])
+    const hostProblem = ({ folder }: BindUse): string | null =>
+      checked.problems[folders.indexOf(folder)] ?? null
     for (const use of this.#uses) this.#assertHidesNoVolume(use, name, volumes)
     const problems = this.#problemsOf(
       (use) =>
-        placingProblem(use, this.#open.project, { ...situation, isHere }) ??
-        checked.problems[folders.indexOf(use.folder)] ??
-        formerFiles(use, name, running, volumes)
+        copyReason(use, placing) ??
+        (checked.isTemporary ? hostProblem(use) : formerFiles(use, name, running, volumes))
     )
     for (const [{ mount, source }, problem] of problems) {
       const kind = mount.kind === 'volume' ? 'a volume, and the folder stays empty' : 'a copy'
-      this.#open.reader.note(mount.path, `${this.#localOf(source)} is ${kind}, because ${problem}`)
+      reader.note(mount.path, `${this.#localOf(source)} is ${kind}, because ${problem}`)
     }
-    const mounted = this.#uses.filter((use) => !problems.has(use))
-    for (const use of mounted) this.#assertNoSocket(use)
+    const bound = this.#uses.filter((use) => !problems.has(use))
+    const mounted: BindUse[] = []
+    const mirrored: BindUse[] = []
+    for (const use of bound) {
+      const reason = mirrorReason(use, placing, (on) => on === host || on === hostName) ?? hostProblem(use)
+      if (reason === null) this.#assertNoSocket(use)
+      else reader.note(use.mount.path, `${this.#localOf(use.source)} is mirrored, because ${reason}`)
+      const list = reason === null ? mounted : mirrored
+      list.push(use)
+    }
     // A running service can have replaced a folder by a link since the project was read.
-    for (const { folder, mount } of mounted) if (!mount.isWritable) this.#open.used.addReal(folder)
-    const written = new Set(mounted.flatMap((use) => (this.#writesOutside(use) ? use.folder : [])))
+    for (const { folder, mount } of bound) if (!mount.isWritable) used.addReal(folder)
+    const written = new Set(bound.flatMap((use) => (this.#writesOutside(use) ? use.folder : [])))
     if (written.size > 0) await this.#confirmWrites?.(name, [...written])
-    return mounted
+    return [
+      ...mounted,
+      ...withMirrors(mirrored, placing, (folder, values) => this.#mirrorName(folder, values))
+    ]
+  }
+
+  /** The name stays when the user moves the project, and differs for another project of the same name. */
+  #mirrorName(folder: string, values: unknown): string {
+    const project = this.#open.used.folder
+    const { ino, birthtimeMs } = statSync(project)
+    const local = isBelow(folder, project) ? relative(project, folder) : folder
+    const digest = hash('sha256', JSON.stringify([ino, birthtimeMs, local, values])).slice(0, 12)
+    return `mirror.${basename(local).replaceAll(/\W/g, '_').slice(0, 40) || 'project'}.${digest}`
   }
 
   #problemsOf(problemOf: (use: BindUse) => string | null): ReadonlyMap<BindUse, string> {
@@ -85,8 +116,10 @@ export class ProjectBinds {
   /** Returns the volumes that can stand for a folder. The request goes to all hosts, so it is spared if the services have their folders already. */
   async #volumeNames({ service, name, running }: BindSituation): Promise<string[]> {
     const hasFolder = ({ machines, mount }: BindUse): boolean => {
-      const { binds = [], shared = [] } = findByName(running?.entities ?? [], machines[0] ?? '') ?? {}
-      return mount.kind === 'folder' && [...binds, ...shared].some(({ path }) => path === mount.target)
+      const machine = findByName(running?.entities ?? [], machines[0] ?? '')
+      if (machine === undefined || mount.kind !== 'folder') return false
+      const { binds = [], shared = [] } = machine
+      return [...binds, ...shared, ...mirroredVolumesOf(machine)].some(({ path }) => path === mount.target)
     }
     if (this.#uses.every((use) => !use.mount.isWritable || hasFolder(use))) return []
     // The list lacks the volumes of hosts that are off.
@@ -134,10 +167,13 @@ export class ProjectBinds {
 }
 
 /** Throws ViolinError. */
-export function createFolders(mounted: readonly BindUse[]): void {
-  for (const { folder } of mounted)
+export function createFolders(project: string, bound: readonly BindUse[]): void {
+  for (const { folder, mirrors } of bound)
     try {
-      mkdirSync(folder, { recursive: true })
+      // Under sudo, the mirror writes as the owner of the project.
+      if (mirrors !== undefined && isBelow(folder, project))
+        new LocalFolder(project, relative(project, folder)).create()
+      else mkdirSync(folder, { recursive: true })
     } catch (error: unknown) {
       throw new ViolinError(
         'refused',

@@ -13,8 +13,9 @@ export function formerVolumesOf({ env }: TopologyEntity): string[] {
 export function assertFormerVolumesStay(running: Topology | null, next: Topology): void {
   for (const former of running?.entities ?? []) {
     const { volumes = [], container } = findByName(next.entities, former.name) ?? {}
-    // With `snapshot:`, they stay folders of the root.
-    const paths = [...volumes.map(({ path }) => path), ...(container?.volumes ?? [])]
+    // A mirrored volume does not begin with the files of the root. With `snapshot:`, they stay folders of the root.
+    const plain = volumes.filter(({ mirror }) => mirror === undefined)
+    const paths = [...plain.map(({ path }) => path), ...(container?.volumes ?? [])]
     const lost = formerVolumesOf(former).find((path) => !paths.includes(path))
     if (lost !== undefined)
       throw new ViolinError(

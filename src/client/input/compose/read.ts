@@ -32,7 +32,7 @@ export interface ComposeOptions {
   readonly daemon?: () => Promise<Service>
   /** Absent: the caller sends no file to a host. */
   readonly confirmOutside?: ConfirmOutside
-  /** Binds are the user's folders where this host can mount them; absent: they are private copies. */
+  /** Binds are the user's folders, mounted or mirrored; absent: they are private copies. */
   readonly mountsBinds?: true
   /** Gets the outside folders that services would write; absent: these are copies. */
   readonly confirmWrites?: ConfirmOutside
@@ -105,15 +105,17 @@ export async function readCompose(
   assertFormerVolumesStay(situation.running, topology)
   // A folder that is a copy after all can have links to further files.
   await open.used.permit(name, options.confirmOutside)
-  if (prepareImages !== undefined) createFolders(mounted)
+  if (prepareImages !== undefined) createFolders(file.folder, mounted)
   if (prepareImages === undefined && builds.length > 0 && missing.length === 0)
     reportFileNote('only `up` builds, so this plan does not show changes of a build context')
   const permitted = await withPermittedPorts(service, { ...topology, name }, anyPorts)
   if (options.hidesChosenPorts !== true) for (const note of permitted.notes) reportFileNote(note)
   return {
     ...permitted.topology,
-    // So a project of the same name in another folder does not replace this one unasked.
-    ...(file.origin !== 'text' && { labFolder: file.folder }),
+    // So a project of the same name in another folder does not replace this one unasked. A mirror needs the folder, too.
+    ...((file.origin !== 'text' || mounted.some(({ mirrors }) => mirrors !== undefined)) && {
+      labFolder: file.folder
+    }),
     ...(mounted.length > 0 && { grantsBinds: true }),
     ...(open.reader.hasSecrets && { hidesValues: true })
   }

@@ -34,7 +34,8 @@ const fields = [
   'keptOn',
   'from',
   'replaces',
-  'sharedFolder'
+  'sharedFolder',
+  'mirror'
 ] as const
 
 /** The host is no index: the previous release copies this field into records with another list of hosts. */
@@ -48,7 +49,8 @@ export function volumeToWire(volume: SpecVolume): Record<keyof SpecVolume, unkno
     keptOn,
     from,
     replaces = null,
-    sharedFolder = null
+    sharedFolder = null,
+    mirror = null
   } = volume
   return {
     path,
@@ -59,7 +61,8 @@ export function volumeToWire(volume: SpecVolume): Record<keyof SpecVolume, unkno
     keptOn: hostsToWire(keptOn === undefined ? [] : [keptOn]),
     from: from === undefined ? null : { violin: unhex(from.violin), since: from.since },
     replaces,
-    sharedFolder
+    sharedFolder,
+    mirror
   }
 }
 
@@ -76,7 +79,10 @@ export function volumesFromWire(value: unknown): SpecVolume[] {
       keptOn: hostsFromWire(wire.keptOn, 'keptOn', 1)[0],
       from: readOptional(wire.from, readOrigin),
       replaces: readOptional(wire.replaces, readVersion),
-      sharedFolder: readOptional(wire.sharedFolder, (text) => readText(text, 'sharedFolder', specLimits.text))
+      sharedFolder: readOptional(wire.sharedFolder, (text) =>
+        readText(text, 'sharedFolder', specLimits.text)
+      ),
+      mirror: readOptional(wire.mirror, readFolder)
     })
   })
 }
@@ -101,8 +107,12 @@ function readVersion(value: unknown): number {
 export function bindsFromWire(value: unknown): Bind[] {
   return readList(value, 'binds', 1, maxVolumes).map((item) => {
     const wire = readMap(item, 'bind', ['path', 'folder'])
-    const folder = readText(wire.folder, 'folder of a bind', maxBindFolder)
-    if (!isBindFolder(folder)) throw new MalformedDataError('the folder of a bind is not valid')
-    return { path: readPath(wire.path), folder }
+    return { path: readPath(wire.path), folder: readFolder(wire.folder) }
   })
+}
+
+function readFolder(value: unknown): string {
+  const folder = readText(value, 'folder of a bind', maxBindFolder)
+  if (isBindFolder(folder)) return folder
+  throw new MalformedDataError('the folder of a bind is not valid')
 }

@@ -1,10 +1,10 @@
-/** Decides which bound folders are mounted. The others are copies, or volumes if they have no files. */
+/** Decides which bound folders are mounted or mirrored. The others are copies, or volumes if they have no files. */
 import { isBindFolder } from '#core/spec/binds.ts'
 import { systemFolders } from '#topology/files.ts'
 import { contentOf } from './draft.ts'
 import { chooseNames } from './names.ts'
-import { Placing, type PlacingOptions } from './placing.ts'
-import type { Mount, Project, Service } from './project.ts'
+import type { Placing } from './placing.ts'
+import type { Mirrors, Mount, Project, Service } from './project.ts'
 
 /** A service with one of its bound folders. */
 export interface BindUse {
@@ -14,9 +14,11 @@ export interface BindUse {
   readonly source: string
   /** The real path of `source`, which may not exist yet. */
   readonly folder: string
+  /** Absent: the folder itself is mounted. */
+  readonly mirrors?: Mirrors
 }
 
-/** Why each use cannot be a mount. */
+/** Why each use is a copy. */
 export type BindProblems = ReadonlyMap<BindUse, string>
 
 export function findBindUses(project: Project, realPathOf: (source: string) => string): BindUse[] {
@@ -42,21 +44,67 @@ function sourceOf(mount: Mount): string | undefined {
   return mount.kind === 'volume' && mount.isWritable ? mount.bound : undefined
 }
 
-/** Returns why a machine cannot mount a folder of this computer; null: it can. `isHere` tests a value of `on:`. */
-export function placingProblem(
-  { service, machines, mount, folder }: BindUse,
-  project: Project,
-  options: PlacingOptions & { readonly isHere: (on: string | null) => boolean }
-): string | null {
-  const placing = new Placing(project, options)
-  const on = placing.hostOf(service)
-  if (on === undefined || !options.isHere(on)) return `${service.name} can run on another host`
-  if (machines.some((machine) => contentOf(placing.driverOf(service, machine)) !== 'netns'))
-    return `${service.name} is a virtual machine`
+/** Returns why the machines of a service can have only a copy of a folder; null: they can mount or mirror it. */
+export function copyReason({ service, machines, mount, folder }: BindUse, placing: Placing): string | null {
   if (!machines.every((machine) => placing.keeps(service, machine)))
     return `${service.name} has its root in memory`
+  if (placing.failsOver(service)) return `${service.name} can fail over`
   if (systemFolders.test(mount.target)) return `VIOLIN has files of its own in ${mount.target}`
   return isBindFolder(folder) ? null : 'its path is not valid'
+}
+
+/** Returns why a machine cannot mount a folder of this computer; null: it can. `isHere` tests a value of `on:`. */
+export function mirrorReason(
+  use: BindUse,
+  placing: Placing,
+  isHere: (on: string | null) => boolean
+): string | null {
+  const { service, machines } = use
+  const on = placing.hostOf(service)
+  if (on === undefined || !isHere(on)) return `${service.name} can run on another host`
+  return machines.every((machine) => isNamespace(use, machine, placing))
+    ? null
+    : `${service.name} is a virtual machine`
+}
+
+function isNamespace({ service }: BindUse, machine: string, placing: Placing): boolean {
+  return contentOf(placing.driverOf(service, machine)) === 'netns'
+}
+
+/**
+ * Gives these uses their volumes. Namespaces of one host share the volume that they write, so that locks work. A virtual machine
+ * needs a disk of its own for owners and inotify. A reader has its own volume too, so nothing that it writes flows back.
+ *
+ * `nameOf` names a volume after all values whose change needs a new one.
+ */
+export function withMirrors(
+  uses: readonly BindUse[],
+  placing: Placing,
+  nameOf: (folder: string, values: unknown) => string
+): BindUse[] {
+  const mounts = uses.flatMap((use) =>
+    use.machines.map((machine) => {
+      const { service, mount } = use
+      const isShareable = isNamespace(use, machine, placing)
+      const on = placing.hostOf(service)
+      const nested = service.mounts.flatMap(({ target }) =>
+        target.startsWith(`${mount.target}/`) ? target.slice(mount.target.length) : []
+      )
+      const layout = [isShareable, mount.isWritable, nested.toSorted()]
+      const place = isShareable && mount.isWritable && on !== undefined ? { on } : { machine }
+      return { use, machine, layout, key: JSON.stringify([use.folder, layout, place]) }
+    })
+  )
+  const groups = Map.groupBy(mounts, ({ key }) => key)
+  const machinesOf = (key: string): string[] =>
+    [...new Set(groups.get(key)?.map(({ machine }) => machine))].toSorted()
+  return uses.map((use) => {
+    const own = mounts.filter((one) => one.use === use)
+    const names = own.map(
+      ({ machine, layout, key }) => [machine, nameOf(use.folder, [layout, machinesOf(key)])] as const
+    )
+    return { ...use, mirrors: new Map(names) }
+  })
 }
 
 /** Services must see what the others write. So a copy makes copies of all folders that overlap with it, unless nobody writes. */
@@ -78,7 +126,8 @@ export function withMounts(project: Project, mounted: readonly BindUse[]): Proje
     const use = byMount.get(mount)
     if (use === undefined) return mount
     const { target, isWritable, path } = mount
-    return { kind: 'bind', source: use.source, folder: use.folder, target, isWritable, path }
+    const { source, folder, mirrors } = use
+    return { kind: 'bind', source, folder, ...(mirrors && { mirrors }), target, isWritable, path }
   }
   const services = project.services.map((service) => ({ ...service, mounts: service.mounts.map(convert) }))
   return { ...project, services }

@@ -15,7 +15,7 @@ import { readAliases, chooseNames, type Names } from './names.ts'
 import { Placing, type PlacingOptions } from './placing.ts'
 import type { Attachment, Port, Project, Service } from './project.ts'
 import type { ComposeReader } from './reader.ts'
-import { Storage, type StoragePlaces, type StorageWords } from './storage.ts'
+import { type FileVolume, Storage, type StoragePlaces, type StorageWords } from './storage.ts'
 
 /** Memory of a virtual machine whose service has no limit, and what its kernel needs beside a limit. */
 const serviceMemoryMiB = 512
@@ -39,7 +39,7 @@ export interface Converted {
 interface Machine
   extends Omit<FileEntity, keyof ContainerSettings>, Omit<ContainerSettings, 'volumes' | 'readOnly'> {
   readonly on?: string | null
-  readonly volumes?: readonly string[] | Readonly<Record<string, string>>
+  readonly volumes?: readonly string[] | Readonly<Record<string, FileVolume>>
   readonly readonly?: readonly string[]
   readonly after?: readonly string[]
   readonly alias?: readonly string[]
@@ -129,7 +129,7 @@ class Conversion {
     const on = this.#placing.hostOf(service)
     const driver = this.#placing.driverOf(service, name)
     const memory = memoryOf(service, typeof driver === 'string' ? driver : driver.text)
-    const { files, shared, volumes, tmpfs, readOnly, permissions } = this.#storage.wordsOf(service)
+    const { files, shared, volumes, tmpfs, readOnly, permissions } = this.#storage.wordsOf(service, name)
     const env = this.#environmentOf(service, name)
     const keeps = this.#keeps(service, name, Object.keys(volumes))
     const aliases = (this.#aliases.get(service) ?? []).filter((alias) => alias !== name)

@@ -79,6 +79,9 @@ export interface Port {
   readonly path: Path
 }
 
+/** The name of the volume that stands for a bind, by the name of each machine. */
+export type Mirrors = ReadonlyMap<string, string>
+
 /** Something that a service has at the path `target`. */
 export type Mount = {
   readonly target: string
@@ -92,7 +95,7 @@ export type Mount = {
   | { readonly kind: 'content'; readonly name: string; readonly content: string }
   /** It begins without files of the user. `name` null: it is anonymous. `bound`: the path of a bind. */
   | { readonly kind: 'volume'; readonly name: string | null; readonly bound?: string }
-  /** A folder that is mounted instead of copied. `folder`: the real path of `source`. */
-  | { readonly kind: 'bind'; readonly source: string; readonly folder: string }
+  /** A folder that is mounted or mirrored instead of copied. `folder`: the real path of `source`. */
+  | { readonly kind: 'bind'; readonly source: string; readonly folder: string; readonly mirrors?: Mirrors }
   | { readonly kind: 'tmpfs'; readonly options: readonly string[] }
 )

@@ -7,11 +7,13 @@ import { Derived } from './draft.ts'
 import type { Mount, Service } from './project.ts'
 import type { ComposeReader } from './reader.ts'
 
+export type FileVolume = string | { readonly name: string; readonly mirror: string }
+
 /** All maps are by the path in the machine. */
 export interface StorageWords {
   readonly files: Record<string, Derived<string>>
   readonly shared: Record<string, Derived<FileFolder>>
-  readonly volumes: Record<string, Derived<string>>
+  readonly volumes: Record<string, Derived<FileVolume>>
   readonly permissions: Record<string, Derived<Permissions>>
   readonly tmpfs: Derived<string>[]
   readonly readOnly: string[]
@@ -124,7 +126,7 @@ export class Storage {
     return posix.relative(this.#places.base, source) || '.'
   }
 
-  wordsOf({ mounts, isReadOnly, user }: Service): StorageWords {
+  wordsOf({ mounts, isReadOnly, user }: Service, machine: string): StorageWords {
     const words: StorageWords = {
       files: {},
       shared: {},
@@ -142,7 +144,7 @@ export class Storage {
         words.files[target] = new Derived(path, this.#addFile(mount.name, mount.content))
       else if (mount.kind === 'volume')
         words.volumes[target] = new Derived(path, this.#volumeName(mount.name))
-      else if (mount.kind === 'bind') words.volumes[target] = new Derived(path, mount.folder)
+      else if (mount.kind === 'bind') words.volumes[target] = new Derived(path, volumeOf(mount, machine))
       else if (mount.kind === 'tmpfs')
         words.tmpfs.push(new Derived(path, [target, mount.options.join()].filter(Boolean).join(':')))
       // Compose mounts the user's own file, which the service's user can usually read.
@@ -173,6 +175,11 @@ export class Storage {
   }
 }
 
+function volumeOf({ folder, mirrors }: Mount & { readonly kind: 'bind' }, machine: string): FileVolume {
+  const name = mirrors?.get(machine)
+  return name === undefined ? folder : { name, mirror: folder }
+}
+
 /** Returns the path of the host that a mount stands for; null: it is no bind. */
 function bindOf(mount: Mount): { readonly source: string; readonly isWritable: boolean } | null {
   if (mount.kind === 'volume')
@@ -185,6 +192,8 @@ function isPartOf(mount: Mount, above: Mount): boolean {
   if (!('source' in mount) || !('source' in above) || !mount.target.startsWith(`${above.target}/`))
     return false
   if (mount.source !== above.source + mount.target.slice(above.target.length)) return false
+  // A volume is still empty when its machine protects a part of it.
+  if (above.kind === 'bind' && above.mirrors !== undefined && !mount.isWritable) return false
   // The host enforces `ro` for the whole of a mounted folder.
   return above.kind === 'folder' || (mount.kind === 'file' && (above.isWritable || !mount.isWritable))
 }

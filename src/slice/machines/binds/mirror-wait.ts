@@ -13,6 +13,7 @@ import {
   unfilledWord,
   waitsForItsFolders
 } from '#core/files/mirrored-folders.ts'
+import { lastPassFile, mirroredVolumesOf, mirrorMount } from '#core/files/mirrored-volumes.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { unfilledWarning } from '#core/status/reasons.ts'
 import type { Machine } from '../contract.ts'
@@ -36,6 +37,10 @@ const checkFunction = `check() {
 /** A guest under emulation can take long, and a machine whose check times out fails. */
 const checkTimeoutMs = 300_000
 
+export function hasMirrors(entity: SpecEntity): boolean {
+  return mirroredFoldersOf(entity).length + mirroredVolumesOf(entity).length > 0
+}
+
 export class MirrorWait {
   /** The holder names it in its sessions. */
   readonly id: string = randomBytes(8).toString('hex')
@@ -55,6 +60,7 @@ export class MirrorWait {
   async finish(): Promise<string[]> {
     for (;;) {
       await this.#untilPassOrTimeout()
+      if (!(await this.#hasFilledVolumes())) continue
       const unfilled = await this.#findUnfilled()
       if (unfilled.length === 0) return []
       const mustWait = waitsForItsFolders(this.#entity) && unfilled.some(({ isReadOnly }) => !isReadOnly)
@@ -101,16 +107,27 @@ export class MirrorWait {
     if (this.#isCancelled) throw new Error('it was stopped')
   }
 
+  async #hasFilledVolumes(): Promise<boolean> {
+    const files = mirroredVolumesOf(this.#entity).map(({ name }) => `${mirrorMount(name)}/${lastPassFile}`)
+    return (await this.#check(files.map((file) => `[ -e ${quote(file)} ] || echo unfilled`))) === ''
+  }
+
   async #findUnfilled(): Promise<MirroredFolder[]> {
     const folders = mirroredFoldersOf(this.#entity)
     const checks = folders.map(({ path, labMark, isReadOnly }, index) => {
       const words = [path, labMark, labNotePath(path)].map((word) => quote(word))
       return `check ${index} ${words.join(' ')} ${isReadOnly}`
     })
+    const numbers = (await this.#check(checks)).split('\n')
+    return folders.filter((_, index) => numbers.includes(String(index)))
+  }
+
+  /** Returns the output of these commands. */
+  async #check(checks: readonly string[]): Promise<string> {
+    if (checks.length === 0) return ''
     const argv = ['sh', '-c', [busyboxFirst, checkFunction, ...checks].join('\n')]
     const { status, stdout } = await this.#machine.run(argv, { signal: AbortSignal.timeout(checkTimeoutMs) })
     if (status !== 0) throw new Error('its bound folders cannot be checked')
-    const numbers = stdout.split('\n')
-    return folders.filter((_, index) => numbers.includes(String(index)))
+    return stdout
   }
 }

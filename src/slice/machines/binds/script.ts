@@ -7,10 +7,13 @@ import { isInBind } from '#core/files/lab-binds.ts'
 import { emptyFolderFile, ownPrefix, placeholderFile } from '#core/files/lab-paths.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import { parentFolders } from '#core/spec/stored-files.ts'
+import type { ImageProgram } from '#images/container/program.ts'
 import type { MachineSetup } from '../contract.ts'
 import { bindStoreMount as store, commands, copyCommands, storedFilesScript } from '../stored-files.ts'
 
-type Setup = Pick<MachineSetup, 'entity' | 'copy' | 'bindStore'>
+interface Setup extends Pick<MachineSetup, 'entity' | 'copy' | 'bindStore'> {
+  readonly program: Pick<ImageProgram, 'user'> | null
+}
 
 /** A folder gets its name when it is complete. */
 const filling = `${store}/.new`
@@ -54,11 +57,12 @@ function placeholderScript({ files, shared = [] }: SpecEntity): string {
 function installScript(setup: Setup): string {
   const { entity, copy, bindStore } = setup
   const { files } = copy ?? entity
-  if (bindStore === undefined) return storedFilesScript(entity, files)
+  const user = entity.container?.user ?? setup.program?.user ?? ''
+  if (bindStore === undefined) return storedFilesScript(entity, files, user)
   const binds = keptBindsOf(entity)
   const { driver } = entity
   const inMemory = files.filter(({ path }) => !binds.some((bind) => isInBind(bind, path)))
-  return storedFilesScript(entity, inMemory, [
+  return storedFilesScript(entity, inMemory, user, [
     `mkdir -p ${dirname(device)} ${store} ${binds.map(({ path }) => quote(path)).join(' ')}`,
     ...(driver === 'uml' || driver === 'qemu' ? [findDisk[driver], mountDisk] : []),
     // If the lab binds such a folder again, it must not begin with outdated files.

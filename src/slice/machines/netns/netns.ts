@@ -398,7 +398,7 @@ class NetnsMachine extends BaseMachine implements Machine {
     const own = kept === undefined ? { files, script: '' } : keptSetup(entity, contents, copy)
     for (const file of own.files) if (file.stored === undefined) await writeFile(jail, file)
     // No program of the machine runs yet. The script mounts tmpfs, and fills volumes with the modes of the image.
-    const script = own.script + filesAndBindsScript(this.#setup)
+    const script = own.script + filesAndBindsScript({ ...this.#setup, program: this.#program })
     await runScript({ ...jail, filter: '' }, script, { timeoutMs: runTimeoutMs })
     // Files count as changed from this time on.
     if (kept === undefined) writeInside(jail, { path: startedPath, mode: 0o644, data: new Uint8Array(0) })
