@@ -6,6 +6,7 @@ import type { Service } from '#api/contract.ts'
 import { uploadFiles } from '#api/file-upload.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import { formerMounters } from '#core/files/mirrored-volumes.ts'
 import { driverTraits } from '#core/spec/drivers.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
 import type { Freezes } from '../lab-folder/freezes.ts'
@@ -54,7 +55,7 @@ export class Lifecycle {
     const renewed = await former.renewedBy(topology, () =>
       this.#service.plan({ topology, ...(update === true && { update }) })
     )
-    await this.#saveDropped(request, former.droppedBy(topology))
+    await this.#stopWriters(request, former)
     const rows =
       renewed.length === 0
         ? this.#service.apply(request)
@@ -69,10 +70,13 @@ export class Lifecycle {
     })
   }
 
-  /** Stops the machines whose mirrored volumes a change gives up, so that the user's folders have all their files. */
-  async #saveDropped({ topology, update, timeoutMs }: Request<'apply'>, dropped: RunningLab): Promise<void> {
+  /** Stops the machines whose volumes or mounts a change replaces, so that the user's folders have all their files. */
+  async #stopWriters({ topology, update, timeoutMs }: Request<'apply'>, former: RunningLab): Promise<void> {
+    const dropped = former.droppedBy(topology)
     const { writers } = dropped
-    if (writers.length === 0) return
+    const mounters = formerMounters(former.entities, topology.entities)
+    const stopping = [...new Set([...writers, ...mounters.map(({ name }) => name)])]
+    if (stopping.length === 0) return
     const { refused } = await this.#service.plan({ topology, ...(update === true && { update }) })
     if (refused !== undefined) throw new ViolinError('refused', refused.message, refused.remedy)
     const violin = topology.name
@@ -82,7 +86,13 @@ export class Lifecycle {
       `correct the cause above, or move these files to the trash: violin down ${violin}`
     )
     using _frozen = await this.#beforeStop(violin, writers, () => Promise.reject(unsaved), dropped)
-    await this.#power({ violin, entity: writers, on: false, timeoutMs })
+    // A machine counts as stopped while its program still shuts down.
+    await stopPrograms(
+      this.#service,
+      violin,
+      mounters.filter(({ name }) => !writers.includes(name))
+    )
+    await this.#power({ violin, entity: stopping, on: false, timeoutMs })
   }
 
   /** The files of the request were read while these machines wrote. New folders must begin with an exact mirror instead. */

@@ -1,4 +1,6 @@
 /** A bind that no machine can mount is a volume. A process of the user, the *mirror*, syncs it with the folder (client/lab-folder). */
+import { findByName } from '../base/find-by-name.ts'
+import { type BoundFolder, boundFoldersOf } from '../spec/binds.ts'
 import type { TopologyEntity } from '../spec/spec.ts'
 import { parseTmpfs } from '../spec/tmpfs.ts'
 
@@ -30,6 +32,25 @@ export function mirroredVolumesOf({ volumes = [], container }: Machine): Mirrore
       ? []
       : { name, path, folder: mirror, isReadOnly: container?.readOnly?.includes(path) === true }
   )
+}
+
+/** Returns the machines that write a mounted folder, and give that mount up while a new volume is filled from the folder. */
+export function formerMounters(
+  running: readonly TopologyEntity[],
+  next: readonly TopologyEntity[]
+): TopologyEntity[] {
+  const present = new Set(running.flatMap(mirroredVolumesOf).map(({ name }) => name))
+  const added = next.flatMap(mirroredVolumesOf).filter(({ name }) => !present.has(name))
+  const overlaps = (one: string, other: string): boolean =>
+    `${one}/`.startsWith(`${other}/`) || other.startsWith(`${one}/`)
+  return running.filter((machine) => {
+    const { binds = [] } = findByName(next, machine.name) ?? {}
+    const isEnding = ({ folder, isReadOnly }: BoundFolder): boolean =>
+      !isReadOnly &&
+      !binds.some((one) => one.folder === folder) &&
+      added.some((one) => overlaps(one.folder, folder))
+    return boundFoldersOf(machine).some(isEnding)
+  })
 }
 
 /** Returns the paths in a volume that other mounts hide in all of its machines. The mirror omits them. */

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import type { TrashList } from '#api/trash.ts'
+import { ignoring } from '#core/base/errors.ts'
 import { writeFiles } from '../../daemon/up.ts'
 import { vmDriver } from '../../support/drivers.ts'
 import { clientOf, meshOf, refused, show, until } from '../../support/world.ts'
@@ -33,7 +34,7 @@ async function untilEqual<T>(read: () => T | Promise<T>, expected: T): Promise<v
 async function endMirror(project: Project): Promise<void> {
   const find = (): number[] =>
     home.processes().flatMap(({ pid }) => {
-      const line = existsSync(`/proc/${pid}`) ? readFileSync(`/proc/${pid}/cmdline`, 'utf8') : ''
+      const line = ignoring(['ENOENT', 'ESRCH'], () => readFileSync(`/proc/${pid}/cmdline`, 'utf8')) ?? ''
       return line.includes('lab-folder') && line.includes(`\0${project.folder}\0`) ? pid : []
     })
   // A second process, which a command has just started, would take over.
@@ -93,7 +94,8 @@ for (const [kind, place] of Object.entries(places)) {
     const name = `last-${kind}`
     const project = new Project(home, name, 'netns')
     // The trap stands for a database that writes while it shuts down.
-    const script = 'trap "echo bye >>/rows/log; exit" TERM; echo hello >>/rows/log; sleep 9999 & wait'
+    const script =
+      'trap "sleep 2; echo bye >>/rows/log; exit" TERM; echo hello >>/rows/log; sleep 9999 & wait'
     const words = `image: "app:1", tmpfs: /declared, command: [sh, -c, '${script}']`
     const up = (where: string, more = '') =>
       project.up(`services:\n${service('db', where, ['./rows:/rows'], words + more)}`)
