@@ -1,4 +1,4 @@
-/** A bind is a folder of the user that a `netns` machine mounts. Its host decides whether to grant it (files/bind-grants.ts). */
+/** A bind is a folder or a file of the user that a `netns` machine mounts. Its host decides whether to grant it (files/bind-grants.ts). */
 import type { ContainerSettings } from './words.ts'
 
 /** PATH_MAX. */
@@ -7,7 +7,7 @@ export const maxBindFolder = 4_096
 export interface Bind {
   /** In the machine. */
   readonly path: string
-  /** A path without links on the host of the machine. */
+  /** A path without links on the host of the machine. It can name a single file. */
   readonly folder: string
 }
 

@@ -1,6 +1,6 @@
 /** Mounts the folders of binds in the running jail of a slice, which passes them on to its machines. */
-import { closeSync, openSync, type Stats } from 'node:fs'
-import { chmod, mkdir, rmdir, stat } from 'node:fs/promises'
+import { closeSync, fstatSync, openSync, type Stats } from 'node:fs'
+import { chmod, mkdir, rm, stat, writeFile } from 'node:fs/promises'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { errorData, nullOn } from '#core/base/errors.ts'
@@ -40,17 +40,19 @@ export async function provideBinds(jail: BindJail, entities: readonly SpecEntity
   for (const name of await namesIn(folder)) {
     const bind = wanted.get(name)?.bind
     if (bind !== undefined && (await isMounted(jail, name, bind))) wanted.delete(name)
-    else if (bind !== undefined || ready.length === entities.length) await rmdir(join(folder, name))
+    else if (bind !== undefined || ready.length === entities.length)
+      await removeMountPoint(join(folder, name))
   }
   for (const [name, { bind, entity }] of wanted) {
-    await mkdir(join(folder, name), { recursive: true })
+    await mkdir(folder, { recursive: true })
     await chmod(folder, 0o755)
     try {
       using mount = await openFolder(bind, jail.user, entity.users === true)
+      await createMountPoint(join(folder, name), fstatSync(mount.fd))
       attachMount(jail.pid, mount.fd, pathInJail(name))
     } catch (error: unknown) {
       // The machine reports that the mount is missing.
-      await rmdir(join(folder, name))
+      await removeMountPoint(join(folder, name))
       jail.log.warn('bind not mounted', { folder: bind.folder, error: errorData(error).message })
     }
   }
@@ -60,6 +62,17 @@ export async function provideBinds(jail: BindJail, entities: readonly SpecEntity
 export async function tryBind(folder: string): Promise<void> {
   const user = process.getuid?.() === 0 ? blockOwners.first : null
   using _mount = await openFolder({ folder, isReadOnly: false }, user, true)
+}
+
+async function createMountPoint(path: string, source: Stats): Promise<void> {
+  if (source.isDirectory()) return mkdir(path)
+  if (!source.isFile()) throw new Error('it is neither a folder nor a plain file')
+  return writeFile(path, '')
+}
+
+/** A mount point is empty outside of the jail. */
+function removeMountPoint(path: string): Promise<void> {
+  return rm(path, { recursive: true, force: true })
 }
 
 function pathInJail(name: string): string {

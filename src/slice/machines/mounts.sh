@@ -46,7 +46,7 @@ fill_volume() {
 
 # adopt_if_empty FOLDER USER gives an empty folder of root to a user.
 adopt_if_empty() {
-  [ -z "$(find "$1" -mindepth 1 | head -n 1)" ] && [ "$(stat -c %u "$1")" = 0 ] || return 0
+  [ -d "$1" ] && [ -z "$(find "$1" -mindepth 1 | head -n 1)" ] && [ "$(stat -c %u "$1")" = 0 ] || return 0
   # The start of the program reports an unknown user.
   chown "$2" "$1" 2>/dev/null || :
 }

@@ -87,8 +87,7 @@ export function mountCommands(entity: SpecEntity, user: string): string[] {
     ...adoptCommands(entity),
     ...asides.map(({ path, aside }) => `cover ${quote(path)} ${aside}`),
     ...mounts.toSorted((a, b) => a.path.length - b.path.length).map(({ command }) => command),
-    ...sources.map((source) => `umount -l ${source}`),
-    ...asides.map(({ aside }) => `[ -d ${aside} ] || rm ${aside}`)
+    ...sources.map((source) => `umount -l ${source}`)
   ]
 }
 

@@ -95,7 +95,7 @@ export function storedFilesScript(
     ...mounting,
     ...correctionCommands(entity.files, 'all', contentsMount),
     ...(hasStoredFiles(entity) ? [`umount ${contentsMount}`] : []),
-    `[ ! -d ${mounts} ] || rmdir ${mounts}/* ${mounts}`,
+    `[ ! -d ${mounts} ] || find ${mounts} -maxdepth 1 -depth -type d -exec rmdir {} + -o -exec rm {} ';'`,
     ...protecting,
     ...(files.length > 0 ? [untilNextSecond] : [])
   ]

@@ -208,7 +208,7 @@ static int copy_mounts(const struct task *task)
 {
     const struct bind *bind = task->data;
     const int whole = AT_EMPTY_PATH | AT_RECURSIVE;
-    struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_CLOEXEC, .resolve = RESOLVE_NO_SYMLINKS};
+    struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_NO_SYMLINKS};
     if (getuid() != 0 && unshare(CLONE_NEWUSER | CLONE_NEWNS))
         return -1;
     int folder = syscall(SYS_openat2, AT_FDCWD, bind->folder, &how, sizeof how);
@@ -222,9 +222,14 @@ static int copy_mounts(const struct task *task)
     return -1;
 }
 
+/* The filter of a slice denies move_mount(2). Only the daemon mounts single files. */
 static int move(const struct task *task)
 {
-    return fchdir(task->argument) ? -1 : mount(".", task->data, 0, MS_MOVE, 0);
+    if (!fchdir(task->argument))
+        return mount(".", task->data, 0, MS_MOVE, 0);
+    if (errno != ENOTDIR)
+        return -1;
+    return syscall(SYS_move_mount, task->argument, "", AT_FDCWD, task->data, MOVE_MOUNT_F_EMPTY_PATH);
 }
 
 int create_network(void)

@@ -78,8 +78,8 @@ export function writeNetworkSettings(
 }
 
 /**
- * Returns a detached mount of a folder and of the mounts in it, without devices and set-ID programs. Fails if the path has a
- * link. Only root can give `users`: each id of the disk then is that id of this user namespace (mount_setattr(2)).
+ * Returns a detached mount of a file, or of a folder and the mounts in it, without devices and set-ID programs. Fails if the
+ * path has a link. Only root can give `users`: each id of the disk then is that id of this user namespace (mount_setattr(2)).
  */
 export function openBind(folder: string, isReadOnly: boolean, users: number | null): number {
   const flags =

@@ -135,6 +135,28 @@ for (const account of accounts) {
     await violin(['down', folder])
   })
 
+  test(`a writable single file is the user's file, and a read-only one is renewed: ${account}`, async () => {
+    const name = `file-${account}`
+    const writer = `writer: { ${idle}, user: '1000', volumes: ['./acme.json:/etc/web/acme.json', './site:/site:ro'] }`
+    const reader = `reader: { ${idle}, volumes: ['./acme.json:/acme.json:ro'] }`
+    const folder = project(account, name, `${writer}, ${reader}`, { 'acme.json': '', site: 'one' })
+    await violin(['up', folder])
+    await sh(`${name}/writer`, 'printf key >>/etc/web/acme.json')
+    assert.equal(read(folder, 'acme.json'), 'key')
+    assert.equal(statSync(join(folder, 'acme.json')).uid, statSync(folder).uid)
+    assert.equal(await sh(`${name}/reader`, '(: >/acme.json) 2>/dev/null || cat /acme.json'), 'key')
+
+    writeFileSync(join(folder, 'site'), 'two')
+    writeFileSync(join(folder, 'draft'), 'new')
+    renameSync(join(folder, 'draft'), join(folder, 'acme.json'))
+    await violin(['up', folder])
+    await violin(['restart', `${name}/reader`])
+    assert.equal(await sh(`${name}/writer`, 'cat /etc/web/acme.json /site'), 'newtwo')
+    assert.equal(await sh(`${name}/reader`, 'cat /acme.json'), 'new')
+    await violin(['down', folder])
+    assert.equal(read(folder, 'acme.json'), 'new')
+  })
+
   test(`root of a machine cannot write a read-only bind, or leave rights in a writable one: ${account}`, async () => {
     const name = `rights-${account}`
     const services = `writer: { ${idle}, volumes: ['./app:/app'] }, reader: { ${idle}, volumes: ['./app:/app:ro'] }`

@@ -11,7 +11,8 @@ import type { Topology } from '#core/spec/spec.ts'
 import {
   type BindUse,
   copyReason,
-  findBindUses,
+  findFileUses,
+  findFolderUses,
   mirrorReason,
   withMirrors,
   withOverlaps
@@ -35,13 +36,18 @@ export interface BindSituation extends PlacingOptions {
 export class ProjectBinds {
   readonly #open: OpenProject
   readonly #uses: readonly BindUse[]
+  /** A file outside the project is a copy. */
+  readonly #fileUses: readonly BindUse[]
   readonly #confirmWrites: ConfirmOutside | undefined
 
   /** Without `confirmWrites`, a writable folder outside the project is a copy. */
   constructor(open: OpenProject, confirmWrites: ConfirmOutside | undefined) {
     this.#open = open
     this.#confirmWrites = confirmWrites
-    this.#uses = findBindUses(open.project, futureRealPath)
+    this.#uses = findFolderUses(open.project, futureRealPath)
+    this.#fileUses = findFileUses(open.project, futureRealPath).filter(({ folder }) =>
+      isBelow(folder, open.used.folder)
+    )
   }
 
   /** Returns the uses that need no copy according to the file alone. Their folders are not read. */
@@ -53,8 +59,31 @@ export class ProjectBinds {
 
   /** Returns the uses that are mounted or mirrored, and adds a note for each one that is not mounted. Throws ViolinError. */
   async choose(situation: BindSituation): Promise<BindUse[]> {
+    return [...(await this.#chooseFolders(situation)), ...(await this.#chooseFiles(situation))]
+  }
+
+  /** A single file has no mirror. */
+  async #chooseFiles(situation: BindSituation): Promise<BindUse[]> {
+    if (this.#fileUses.length === 0) return []
+    const { service, name, running } = situation
+    const placing = new Placing(this.#open.project, situation)
+    const folders = [...new Set(this.#fileUses.map(({ folder }) => folder))].filter(isBindFolder)
+    const { problems } = await service.checkBinds({ folders })
+    return this.#fileUses.filter((use) => {
+      const problem =
+        copyReason(use, placing) ??
+        mirrorReason(use, placing, (on) => isHere(situation, on)) ??
+        problems[folders.indexOf(use.folder)] ??
+        formerFiles(use, name, running, [])
+      if (problem !== null)
+        this.#open.reader.note(use.mount.path, `${this.#localOf(use.source)} is a copy, because ${problem}`)
+      return problem === null
+    })
+  }
+
+  async #chooseFolders(situation: BindSituation): Promise<BindUse[]> {
     if (this.#uses.length === 0) return []
-    const { service, name, host, hostName, running } = situation
+    const { service, name, running } = situation
     const { project, reader, used } = this.#open
     const placing = new Placing(project, situation)
     const folders = [...new Set(this.#uses.map(({ folder }) => folder))].filter(isBindFolder)
@@ -78,7 +107,7 @@ export class ProjectBinds {
     const mounted: BindUse[] = []
     const mirrored: BindUse[] = []
     for (const use of bound) {
-      const reason = mirrorReason(use, placing, (on) => on === host || on === hostName) ?? hostProblem(use)
+      const reason = mirrorReason(use, placing, (on) => isHere(situation, on)) ?? hostProblem(use)
       if (reason === null) this.#assertNoSocket(use)
       else reader.note(use.mount.path, `${this.#localOf(use.source)} is mirrored, because ${reason}`)
       const list = reason === null ? mounted : mirrored
@@ -166,9 +195,13 @@ export class ProjectBinds {
   }
 }
 
+function isHere({ host, hostName }: BindSituation, on: string | null): boolean {
+  return on === host || on === hostName
+}
+
 /** Throws ViolinError. */
 export function createFolders(project: string, bound: readonly BindUse[]): void {
-  for (const { folder, mirrors } of bound)
+  for (const { folder, mirrors } of bound.filter(({ mount }) => mount.kind !== 'file'))
     try {
       // Under sudo, the mirror writes as the owner of the project.
       if (mirrors !== undefined && isBelow(folder, project))
@@ -199,9 +232,12 @@ function formerFiles(
     const fill = `\`violin fault kill ${machine}\`, \`violin cp ${machine}:${mount.target}/. ${folder}\``
     return `${service.name} has files there; to mount the folder, run ${fill}, ${removalCommands(violin, volume)}`
   }
-  if (!mount.isWritable || !former.some(({ shared }) => shared?.some(({ path }) => path === mount.target)))
-    return null
-  return `${service.name} may have written there; to mount the folder, fetch those files with \`violin cp ${machine}:${mount.target}\`, and run \`violin down\``
+  const copies = former.flatMap(({ shared = [], files }) => [
+    ...shared,
+    ...(mount.kind === 'file' ? files : [])
+  ])
+  if (!mount.isWritable || !copies.some(({ path }) => path === mount.target)) return null
+  return `${service.name} may have written there; to mount it, fetch those changes with \`violin cp ${machine}:${mount.target}\`, and run \`violin down\``
 }
 
 function removalCommands(violin: string, volume: string): string {

@@ -1,4 +1,5 @@
 /** Decides which bound folders are mounted or mirrored. The others are copies, or volumes if they have no files. */
+import { hostsPath, livePaths, servicePaths } from '#core/routing/config-paths.ts'
 import { isBindFolder } from '#core/spec/binds.ts'
 import { systemFolders } from '#topology/files.ts'
 import { contentOf } from './draft.ts'
@@ -6,7 +7,7 @@ import { chooseNames } from './names.ts'
 import type { Placing } from './placing.ts'
 import type { Mirrors, Mount, Project, Service } from './project.ts'
 
-/** A service with one of its bound folders. */
+/** A service with one of its bound folders or files. */
 export interface BindUse {
   readonly service: Service
   readonly machines: readonly string[]
@@ -21,7 +22,28 @@ export interface BindUse {
 /** Why each use is a copy. */
 export type BindProblems = ReadonlyMap<BindUse, string>
 
-export function findBindUses(project: Project, realPathOf: (source: string) => string): BindUse[] {
+/** VIOLIN reads or writes these files of a machine. */
+const ownFiles: ReadonlySet<string> = new Set([hostsPath, '/etc/hostname', ...livePaths, ...servicePaths])
+
+export function findFolderUses(project: Project, realPathOf: (source: string) => string): BindUse[] {
+  return findUses(project, realPathOf, folderOf)
+}
+
+/** Returns the binds of the single files that a service can write. The others stay copies, which `up` renews after an edit. */
+export function findFileUses(project: Project, realPathOf: (source: string) => string): BindUse[] {
+  const uses = findUses(project, realPathOf, (mount) =>
+    mount.kind === 'file' && mount.permissions === undefined && !ownFiles.has(mount.target)
+      ? mount.source
+      : undefined
+  )
+  return uses.filter(({ folder }) => uses.some((one) => one.folder === folder && one.mount.isWritable))
+}
+
+function findUses(
+  project: Project,
+  realPathOf: (source: string) => string,
+  sourceOf: (mount: Mount) => string | undefined
+): BindUse[] {
   const names = chooseNames(project)
   return project.services.flatMap((service) =>
     service.mounts.flatMap((mount) => {
@@ -38,7 +60,7 @@ export function findBindUses(project: Project, realPathOf: (source: string) => s
   )
 }
 
-function sourceOf(mount: Mount): string | undefined {
+function folderOf(mount: Mount): string | undefined {
   if (mount.kind === 'folder') return mount.source
   // Docker creates a folder even in place of a missing file of settings, where the user can then create no file.
   return mount.kind === 'volume' && mount.isWritable ? mount.bound : undefined
