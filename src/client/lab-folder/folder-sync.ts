@@ -267,7 +267,7 @@ export class FolderSync {
         isOpen: (path) => open.has(path),
         isChanged: (path) => isChanged(path, state),
         exists: (path) => ours.entries.has(path),
-        perFile: copy.hasSiblings === true || state.origin !== 'known'
+        perFile: copy.volume !== undefined || copy.hasSiblings === true || state.origin !== 'known'
       })
     // The machine's version replaces a rejected edit, even if that version is unchanged.
     if (copy.volume !== undefined && [...judge().values()].includes('reject')) state = await read(concerned)
@@ -405,11 +405,12 @@ function isChanged(path: string, { entries, base }: GuestState): boolean {
 }
 
 /**
- * Takes each database with a write-ahead log away from its readers. When SQLite closes a database that is still in its place,
- * it merges the log that it has opened, and deletes the current one. The next start would take that for an edit.
+ * Takes each database with a machine's write-ahead log away from its readers. When SQLite closes a database that is still in its
+ * place, it merges the log that it has opened, and deletes the current one. The next start would take that for an edit.
+ * A database whose log a program of this computer writes must stay, or that program would write to a deleted file.
  */
 function detachDatabases(local: LocalFolder, { base }: Merged): void {
-  const logs = [...base.keys()].filter((path) => path.endsWith('-wal'))
+  const logs = [...base.keys()].filter((path) => path.endsWith('-wal') && local.hasMachineTime(path))
   for (const log of logs)
     try {
       local.detach(databaseOf(log))

@@ -49,7 +49,8 @@ export function listScript(
 /** Returns the entries in the output of `stat`, without versions. The working directory has the empty path. */
 export function parseEntries(output: string): Map<string, GuestEntry> {
   const entries = new Map<string, GuestEntry>()
-  for (const line of output.split('\n')) {
+  // A name can contain line ends.
+  for (const line of output.replace(/\n$/, '').split(/\n(?=\d+ \d+ [\da-f]+ \d+ )/)) {
     const [, uid, gid, stamp = '', mode = '', size, modified, path] = entryLine.exec(line) ?? []
     if (path === undefined) continue
     entries.set(path, {

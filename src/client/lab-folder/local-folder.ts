@@ -32,7 +32,7 @@ import { promisify } from 'node:util'
 import { codeOf, ignoring, reasonOf } from '#core/base/errors.ts'
 import { contentAt } from '#core/spec/line-ends.ts'
 import { isSkipped, type Scope } from '#core/files/pass-scopes.ts'
-import { maxArchiveEntries, maxFilesBytes } from '#core/spec/stored-files.ts'
+import { isEntityPath, maxArchiveEntries, maxFilesBytes } from '#core/spec/stored-files.ts'
 import { syncFileSystem } from '#process/durable.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
 import { asideFolder, maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
@@ -133,13 +133,14 @@ export class LocalFolder {
   read(base: Base = new Map(), scope: Scope | null = null): LocalState {
     this.#asideName = `${new Date().toISOString().replaceAll(':', '')}-${randomBytes(2).toString('hex')}`
     return this.inBatch(() => {
-      const { entries, skipped } = this.#list(scope)
+      const { entries, skipped, misnamed } = this.#list(scope)
+      for (const path of misnamed) skipped.push(`${this.fileOf(path)}: the mirror omits invalid names`)
       const tooLarge = this.#volume === undefined ? oversized(entries) : new Set()
       for (const [path, entry] of entries) {
         if (!this.#versioning.hasContent(entry.mode) || !isCopied(path, this.#versioning)) continue
         try {
           if (tooLarge.has(path)) throw new Error(`the folder exceeds ${maxFilesBytes / 2 ** 20} MiB`)
-          if (entry.size > maxFilesBytes) throw new Error(`it exceeds ${maxFilesBytes / 2 ** 20} MiB`)
+          assertFits(entry.size)
           const version = this.#versionOf(path, entry)
           const last = this.#inside === undefined ? undefined : base.get(path)
           const isAsBase =
@@ -156,10 +157,27 @@ export class LocalFolder {
     })
   }
 
-  /** Returns the entries, of which only folders have versions. */
-  #list(scope: Scope | null): { entries: Map<string, Entry>; skipped: string[] } {
+  /** Returns the reasons why files and folders cannot be read, without reading any file. */
+  findUnreadable(): string[] {
+    return this.inBatch(() => {
+      const { entries, skipped } = this.#list(null)
+      for (const [path, { mode, size }] of entries)
+        try {
+          if (!labVersions.hasContent(mode) || !isCopied(path, this.#versioning)) continue
+          assertFits(size)
+          this.#withFile(path, constants.O_RDONLY, () => undefined)
+        } catch (error: unknown) {
+          skipped.push(`${this.fileOf(path)}: ${reasonOf(error)}`)
+        }
+      return skipped
+    })
+  }
+
+  /** Returns the entries, of which only folders have versions. `misnamed`: the paths that no machine can get. */
+  #list(scope: Scope | null): { entries: Map<string, Entry>; skipped: string[]; misnamed: string[] } {
     const entries = new Map<string, Entry>()
     const skipped: string[] = []
+    const misnamed: string[] = []
     const maxEntries = this.#volume === undefined ? maxLabEntries : maxArchiveEntries
     const attempt = <T>(path: string, work: () => T): T | null => {
       try {
@@ -174,6 +192,10 @@ export class LocalFolder {
         const path = `${above}/${name}`
         if (isOwnFile(path) || this.#volume?.hidden.includes(path) === true) continue
         const info = lstatSync(folder.pathOf(name), { throwIfNoEntry: false })
+        // Node replaces the bytes of a name that are no UTF-8, and then finds no such file.
+        const isValid =
+          info === undefined ? !name.includes('\uFFFD') : isEntityPath(path, this.#versioning.maxPathLength)
+        if (!isValid) misnamed.push(path)
         if (info === undefined) continue
         const { mode, size, mtimeMs } = info
         const isFolder = info.isDirectory() && isCopied(path, this.#versioning)
@@ -193,8 +215,10 @@ export class LocalFolder {
       }
     }
     using top = this.#open(this.#source, false)
+    // A renamed folder must not look like one whose files were deleted.
+    if (top === null && this.#volume !== undefined) throw new Error('it is missing')
     if (top !== null) walk(top, '', readdirSync(top.path))
-    return { entries, skipped }
+    return { entries, skipped, misnamed }
   }
 
   /** `entry`: of {@link read}. The content of a link is its target. */
@@ -432,6 +456,10 @@ export class LocalFolder {
       process.setgroups?.(ownGroups)
     }
   }
+}
+
+function assertFits(bytes: number): void {
+  if (bytes > maxFilesBytes) throw new Error(`it exceeds ${maxFilesBytes / 2 ** 20} MiB`)
 }
 
 function stampOf({ ino, mode, size, mtimeMs, ctimeMs }: Stats): string {

@@ -11,6 +11,7 @@ import { driverTraits } from '#core/spec/drivers.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
 import type { Freezes } from '../lab-folder/freezes.ts'
 import { describeLateEdits } from '../lab-folder/late-edits.ts'
+import { assertReadable } from '../lab-folder/readable.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
 import type { SaveOptions } from '../lab-folder/save-folders.ts'
 import { runShutdownScripts, stopPrograms } from './shutdown-scripts.ts'
@@ -48,6 +49,7 @@ export class Lifecycle {
       : given.topology
     const request = { ...given, topology }
     const former = await this.labOf(topology.name)
+    if (topology.grantsBinds === true) assertReadable(former.entities, topology)
     if (await former.needsSaveBefore(topology)) await this.#save(former, { exactFor: [] })
     const next =
       topology.labFolder === undefined ? former : new RunningLab(this.#service, topology.name, topology)

@@ -13,6 +13,9 @@ import { volumeUsersFor, withRestored } from '#core/plan/restores.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { assertCanSave, withVersionUpTo, withCheckpoint } from '#core/files/checkpoints.ts'
 import { hostsWithFormerRoots } from '#core/files/former-roots.ts'
+import { findKept } from '#core/files/kept-files.ts'
+import { asideFolder } from '#core/files/lab-paths.ts'
+import { volumeKey } from '#core/spec/volumes.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import {
@@ -224,6 +227,10 @@ export class TrashCommands {
     yield { kind: 'waiting', text: `restoring the files of ${name}` }
     await this.#place(item, violin, name)
     for (const on of [false, true]) await entityChanges.power({ violin: violin.id, entity, on, timeoutMs })
+    const mirror = findKept(violin.spec, volumeKey(name))[0]?.volume?.mirror
+    if (item.kind !== 'volume' || mirror === undefined) return
+    const text = `${name} follows ${printable(mirror)}; if that folder has changed since, the restored files that differ go to ${asideFolder} in the project`
+    yield { kind: 'warning', text }
   }
 
   async #machineFor(item: TrashItem & { kind: 'kept' }, spec: Spec, name: string): Promise<SpecEntity> {

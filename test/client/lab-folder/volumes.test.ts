@@ -2,8 +2,17 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { chmodSync, closeSync, cpSync, existsSync, globSync, mkdirSync, openSync, readdirSync } from 'node:fs'
-import { readFileSync, realpathSync, renameSync, rmSync, symlinkSync, utimesSync } from 'node:fs'
+import {
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync
+} from 'node:fs'
 import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { test, type TestContext } from 'node:test'
 import type { Service } from '#api/contract.ts'
 import type { Copy } from '#client/lab-folder/contract.ts'
@@ -129,16 +138,47 @@ test('a machine plants no set-ID bit, and its links lead the mirror nowhere', as
 })
 
 test('an edit of a file that a program writes is kept aside, and the others arrive', async (t) => {
-  const { project, ours, theirs, pass } = projectOf(t, { 'logs/log': 'first', main: 'first' })
-  for (const path of ['logs/log', 'main']) utimesSync(join(ours, path), 1_000, 1_000)
+  const { project, ours, theirs, pass } = projectOf(t, { log: 'first', main: 'first' })
+  for (const path of ['log', 'main']) utimesSync(join(ours, path), 1_000, 1_000)
   await pass({ isStarting: true })
-  const writer = openSync(join(theirs, 'logs/log'), 'a')
+  const writer = openSync(join(theirs, 'log'), 'a')
   t.after(() => closeSync(writer))
-  write(ours, { 'logs/log': 'user', main: 'user' })
+  write(ours, { log: 'user', main: 'user' })
   await pass()
-  for (const folder of [ours, theirs])
-    assert.deepEqual(textsOf(folder), { 'logs/log': 'first', main: 'user' })
-  assert.deepEqual(listRejectedEdits(project), ['app/logs/log'])
+  for (const folder of [ours, theirs]) assert.deepEqual(textsOf(folder), { log: 'first', main: 'user' })
+  assert.deepEqual(listRejectedEdits(project), ['app/log'])
+})
+
+test('a save leaves a database in place that a program of this computer writes', async (t) => {
+  const { ours, pass, save } = projectOf(t, {})
+  const file = join(ours, 'app.db')
+  const database = new DatabaseSync(file)
+  database.exec('pragma journal_mode = wal; create table rows (n); insert into rows values (1)')
+  await pass({ isStarting: true })
+  await save()
+  database.exec('insert into rows values (2); pragma wal_checkpoint(truncate)')
+  database.close()
+  using reopened = new DatabaseSync(file)
+  assert.equal(reopened.prepare('select * from rows').all().length, 2)
+})
+
+test('a renamed folder deletes nothing in the volume', async (t) => {
+  const { ours, theirs, pass } = projectOf(t, { 'base/table': 'rows' })
+  await pass({ isStarting: true })
+  renameSync(ours, `${ours}.bak`)
+  await assert.rejects(pass(), /it is missing/)
+  assert.deepEqual([textsOf(theirs), existsSync(ours)], [{ 'base/table': 'rows' }, false])
+})
+
+test('names that cannot be copied are reported on both sides', async (t) => {
+  const { ours, theirs, pass, save } = projectOf(t, { plain: 'user', 'Icon\r': '' })
+  writeFileSync(Buffer.from(`${ours}/caf\xe9`, 'latin1'), '')
+  const { skipped } = await pass({ isStarting: true })
+  assert.match(skipped.join(), /omits invalid names; and 1 more/)
+  write(theirs, { 'plain\nsecond': 'guest' })
+  const saved = await save()
+  assert.match(saved.skipped.join(), /plain\nsecond: the mirror omits/)
+  assert.ok(!saved.isComplete)
 })
 
 test('an outdated or a new volume changes nothing in the folder, and its own files are kept aside', async (t) => {

@@ -181,6 +181,16 @@ for (const account of accounts) {
 
 const { violin, attempt, sh } = users.root
 
+test('a reader gets the missing folder that another service writes', async () => {
+  const reader = `reader: { ${idle}, volumes: ['./out:/out:ro', './absent.conf:/absent.conf:ro'] }`
+  const folder = project('root', 'pair', `writer: { ${idle}, volumes: ['./out:/out'] }, ${reader}`)
+  await violin(['up', folder])
+  await sh('pair/writer', 'echo one >/out/x')
+  assert.equal(await sh('pair/reader', 'cat /out/x'), 'one')
+  assert.ok(!existsSync(join(folder, 'absent.conf')))
+  await violin(['down', folder])
+})
+
 test('files keep the owners of the disk under root', async () => {
   const folder = project('root', 'owners', `a: { ${idle}, user: '1000', volumes: ['./app:/app'] }`, {
     'app/x': ''

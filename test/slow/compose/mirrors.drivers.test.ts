@@ -1,8 +1,8 @@
 /** A bind that a service cannot mount is a volume, which the mirror keeps in sync with the user's folder. */
 import assert from 'node:assert/strict'
 import { chmodSync, existsSync, globSync, readdirSync, readFileSync, readlinkSync, renameSync } from 'node:fs'
-import { rmSync, statSync, symlinkSync } from 'node:fs'
-import { join } from 'node:path'
+import { chownSync, rmSync, statSync, symlinkSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import type { TrashList } from '#api/trash.ts'
@@ -184,6 +184,27 @@ test('a moved project keeps its volume, and no change gives up files that are no
   await first.down()
   const trash = async () => ((await home.json('trash', 'list', 'unsaved')) as TrashList).items
   await until('the volume in the trash', trash, (items) => items.some(({ kind }) => kind === 'volume'))
+})
+
+test('no service starts on a part of its folder, or on a copy from before its last write', async () => {
+  const project = new Project(home, 'whole', 'netns')
+  writeFiles(project.folder, { 'rows/pg/table': 'rows' })
+  const script = 'trap "echo bye >/rows/log; exit" TERM; sleep 9999 & wait'
+  const words = `image: "app:1", command: [sh, -c, '${script}']`
+  const text = (place: string) =>
+    `services:\n${service('db', place, ['./rows:/rows', 'v:/v'], words)}volumes: { v: }`
+  chownSync(project.folder, 1_000, 1_000)
+  chownSync(join(project.folder, 'rows'), 1_000, 1_000)
+  chmodSync(dirname(project.folder), 0o755)
+  chmodSync(join(project.folder, 'rows/pg'), 0o700)
+  refused(await project.tryUp(text(places.far)), /db would start without a part of its bind.*rows\/pg/)
+  chmodSync(join(project.folder, 'rows/pg'), 0o755)
+  await project.up(text(places.far))
+  refused(await project.tryUp(text('snapshot: 10m')), /becomes a copy, but db still writes it/)
+  await home.violin('stop', 'whole/db')
+  await project.up(text('snapshot: 10m'))
+  assert.equal(await project.sh('db', 'cat /rows/log /rows/pg/table'), 'bye\nrows')
+  await project.down()
 })
 
 test('only the own `up` grants a mirror, and it ends when another owner changes the service', async () => {

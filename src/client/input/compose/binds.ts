@@ -6,14 +6,16 @@ import type { Service } from '#api/contract.ts'
 import { ignoring, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { mirroredVolumesOf } from '#core/files/mirrored-volumes.ts'
-import { isBindFolder } from '#core/spec/binds.ts'
-import type { Topology } from '#core/spec/spec.ts'
+import { boundFoldersOf, isBindFolder } from '#core/spec/binds.ts'
+import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
 import {
+  type BindProblems,
   type BindUse,
   copyReason,
   findFileUses,
   findFolderUses,
   mirrorReason,
+  overlaps,
   withMirrors,
   withOverlaps
 } from '#importer/formats/compose/binds.ts'
@@ -54,7 +56,8 @@ export class ProjectBinds {
   likely(driverOf: PlacingOptions['driverOf']): BindUse[] {
     const placing = new Placing(this.#open.project, { host: null, driverOf })
     const problems = this.#problemsOf((use) => copyReason(use, placing))
-    return this.#uses.filter((use) => !problems.has(use))
+    const files = this.#fileUses.filter((use) => copyReason(use, placing) === null)
+    return [...this.#uses.filter((use) => !problems.has(use)), ...files]
   }
 
   /** Returns the uses that are mounted or mirrored, and adds a note for each one that is not mounted. Throws ViolinError. */
@@ -103,6 +106,7 @@ export class ProjectBinds {
       const kind = mount.kind === 'volume' ? 'a volume, and the folder stays empty' : 'a copy'
       reader.note(mount.path, `${this.#localOf(source)} is ${kind}, because ${problem}`)
     }
+    await this.#assertNoWriter(situation, problems)
     const bound = this.#uses.filter((use) => !problems.has(use))
     const mounted: BindUse[] = []
     const mirrored: BindUse[] = []
@@ -123,6 +127,26 @@ export class ProjectBinds {
     ]
   }
 
+  /** A copy is read before `up` stops any machine, so it would lack the last writes, and a database could be torn. */
+  async #assertNoWriter({ service, name, running }: BindSituation, copies: BindProblems): Promise<void> {
+    const writes = (machine: TopologyEntity, use: BindUse): boolean =>
+      [...boundFoldersOf(machine), ...mirroredVolumesOf(machine)].some(
+        (one) => !one.isReadOnly && overlaps(one, use)
+      )
+    for (const use of copies.keys()) {
+      const writers = running?.entities.filter((machine) => writes(machine, use)) ?? []
+      if (writers.length === 0) continue
+      const { entities } = await service.show({ name })
+      const writer = writers.find((machine) => findByName(entities, machine.name)?.state !== 'stopped')
+      if (writer !== undefined)
+        this.#open.reader.refuse(
+          use.mount.path,
+          `${this.#localOf(use.source)} becomes a copy, but ${writer.name} still writes it`,
+          `first run \`violin stop ${name}/${writer.name}\``
+        )
+    }
+  }
+
   /** The name stays when the user moves the project, and differs for another project of the same name. */
   #mirrorName(folder: string, values: unknown): string {
     const project = this.#open.used.folder
@@ -132,7 +156,7 @@ export class ProjectBinds {
     return `mirror.${basename(local).replaceAll(/\W/g, '_').slice(0, 40) || 'project'}.${digest}`
   }
 
-  #problemsOf(problemOf: (use: BindUse) => string | null): ReadonlyMap<BindUse, string> {
+  #problemsOf(problemOf: (use: BindUse) => string | null): BindProblems {
     const problems = this.#uses.flatMap((use) => {
       const isRefused = this.#confirmWrites === undefined && this.#writesOutside(use)
       const problem =

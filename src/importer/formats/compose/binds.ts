@@ -1,4 +1,5 @@
 /** Decides which bound folders are mounted or mirrored. The others are copies, or volumes if they have no files. */
+import { posix } from 'node:path'
 import { hostsPath, livePaths, servicePaths } from '#core/routing/config-paths.ts'
 import { isBindFolder } from '#core/spec/binds.ts'
 import { systemFolders } from '#topology/files.ts'
@@ -26,7 +27,12 @@ export type BindProblems = ReadonlyMap<BindUse, string>
 const ownFiles: ReadonlySet<string> = new Set([hostsPath, '/etc/hostname', ...livePaths, ...servicePaths])
 
 export function findFolderUses(project: Project, realPathOf: (source: string) => string): BindUse[] {
-  return findUses(project, realPathOf, folderOf)
+  const uses = findUses(project, realPathOf, folderOf)
+  const written = uses.filter(({ mount }) => mount.isWritable)
+  // Docker creates a folder even in place of a missing file of settings, where the user can then create no file.
+  const getsFiles = (use: BindUse): boolean =>
+    written.some((one) => contains(use, one) || (contains(one, use) && posix.extname(use.folder) === ''))
+  return uses.filter((use) => use.mount.kind === 'folder' || getsFiles(use))
 }
 
 /** Returns the binds of the single files that a service can write. The others stay copies, which `up` renews after an edit. */
@@ -62,8 +68,15 @@ function findUses(
 
 function folderOf(mount: Mount): string | undefined {
   if (mount.kind === 'folder') return mount.source
-  // Docker creates a folder even in place of a missing file of settings, where the user can then create no file.
-  return mount.kind === 'volume' && mount.isWritable ? mount.bound : undefined
+  return mount.kind === 'volume' ? mount.bound : undefined
+}
+
+function contains(one: Pick<BindUse, 'folder'>, other: Pick<BindUse, 'folder'>): boolean {
+  return `${other.folder}/`.startsWith(`${one.folder}/`)
+}
+
+export function overlaps(one: Pick<BindUse, 'folder'>, other: Pick<BindUse, 'folder'>): boolean {
+  return contains(one, other) || contains(other, one)
 }
 
 /** Returns why the machines of a service can have only a copy of a folder; null: they can mount or mirror it. */
@@ -132,10 +145,8 @@ export function withMirrors(
 /** Services must see what the others write. So a copy makes copies of all folders that overlap with it, unless nobody writes. */
 export function withOverlaps(uses: readonly BindUse[], problems: BindProblems): BindProblems {
   const all = new Map(problems)
-  const contains = (one: BindUse, other: BindUse): boolean => `${other.folder}/`.startsWith(`${one.folder}/`)
   const dependsOn = (one: BindUse, copy: BindUse): boolean =>
-    (contains(one, copy) || contains(copy, one)) &&
-    (one.service === copy.service || one.mount.isWritable || copy.mount.isWritable)
+    overlaps(one, copy) && (one.service === copy.service || one.mount.isWritable || copy.mount.isWritable)
   // The loop also visits the entries that it adds.
   for (const [copy, problem] of all)
     for (const use of uses) if (!all.has(use) && dependsOn(use, copy)) all.set(use, problem)
