@@ -74,10 +74,13 @@ export class Binds {
 
   async set(violin: ViolinId, grant: BindGrant): Promise<void> {
     const text = grant.machines.length === 0 ? undefined : JSON.stringify(grant)
-    if (text === this.#grants.get(violin)) return
-    await this.#grants.set(violin, text)
-    this.#verdicts = new WeakMap()
-    this.#parts.onChange()
+    const former = this.#grants.get(violin)
+    if (text !== former) {
+      await this.#grants.set(violin, text)
+      this.#verdicts = new WeakMap()
+    }
+    // With the same grant, a folder may be back for which a machine waits.
+    if ((text ?? former) !== undefined) this.#parts.onChange()
   }
 
   /** Returns why a machine must not run; null: it may. */
