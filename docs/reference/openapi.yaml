@@ -1036,6 +1036,8 @@ paths:
                   type: integer
                   minimum: 0
                   maximum: 86400000
+                outlastsServices:
+                  type: boolean
               required:
                 - topology
                 - wait
@@ -5454,6 +5456,16 @@ components:
                 type: integer
                 minimum: 1
                 maximum: 3600
+              dependsOn:
+                type: object
+                propertyNames:
+                  type: string
+                additionalProperties:
+                  type: string
+                  enum:
+                    - started
+                    - healthy
+                    - completed
               users:
                 type: boolean
                 const: true
@@ -6137,6 +6149,99 @@ components:
                     enum:
                       - init
                       - program
+                  service:
+                    type: object
+                    properties:
+                      healthcheck:
+                        type: object
+                        properties:
+                          test:
+                            maxItems: 256
+                            type: array
+                            items:
+                              type: string
+                              maxLength: 32768
+                          interval:
+                            type: string
+                            minLength: 1
+                            maxLength: 256
+                          timeout:
+                            type: string
+                            minLength: 1
+                            maxLength: 256
+                          startPeriod:
+                            type: string
+                            minLength: 1
+                            maxLength: 256
+                          startInterval:
+                            type: string
+                            minLength: 1
+                            maxLength: 256
+                          retries:
+                            type: integer
+                            minimum: 1
+                            maximum: 2147483648
+                        additionalProperties: false
+                      stopSignal:
+                        type: string
+                        minLength: 1
+                        maxLength: 256
+                      stopGrace:
+                        type: string
+                        minLength: 1
+                        maxLength: 256
+                      ulimits:
+                        type: object
+                        propertyNames:
+                          type: string
+                        additionalProperties:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                      sysctls:
+                        type: object
+                        propertyNames:
+                          type: string
+                        additionalProperties:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                      hosts:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: string
+                          minLength: 1
+                          maxLength: 512
+                      groups:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                      capDrop:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                      capAdd:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                      env:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: string
+                          minLength: 1
+                          maxLength: 32768
+                    additionalProperties: false
                 additionalProperties: false
               click:
                 type: string
@@ -7099,6 +7204,7 @@ components:
             - program-failed
             - program-looping
             - program-restarted
+            - program-unhealthy
             - root-key-damaged
             - route-hides-gateway
             - router-silent
@@ -8604,6 +8710,7 @@ components:
             - program-failed
             - program-looping
             - program-restarted
+            - program-unhealthy
             - root-key-damaged
             - route-hides-gateway
             - router-silent
@@ -8647,6 +8754,18 @@ components:
         - exitStatus
         - restarts
       properties:
+        health:
+          description: Of a service with a health check, until its program has ended for good.
+          enum:
+            - healthy
+            - starting
+            - unhealthy
+        checkOutput:
+          description: The last lines of the check that has made it unhealthy.
+          type: string
+        isPending:
+          description: Its health check has not succeeded yet, and commands still wait for that.
+          const: true
         recentRestarts:
           description: "Its restarts since it last ran for settledMs, without those during the start of the machine;
             absent: none."

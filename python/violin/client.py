@@ -48,7 +48,7 @@ class Client:
     def apply(
         self,
         topology: Any,
-        timeout: float = 120,
+        timeout: Optional[float] = None,
         *,
         folder: Optional[LocalPath] = None,
         name: Optional[str] = None,
@@ -156,12 +156,15 @@ class Violin:
         input: Union[str, bytes] = "",
         check: bool = True,
         timeout: Optional[float] = None,
+        user: Optional[str] = None,
     ) -> Completed:
         """Runs a shell line, or a program with its arguments. Raises ViolinError if it fails and ``check`` is set.
 
         Without ``check``, a machine that was not reached gives the status 125. ``timeout`` always raises.
+        Without ``user``, the command runs as root, but in a service of Compose as the user of that service.
         """
-        request = {"command": _command(command), "data": encode(input or ""), "options": timeout_option(timeout)}
+        options = {**timeout_option(timeout), **_options(user=user)}
+        request = {"command": _command(command), "data": encode(input or ""), "options": options}
         status, stdout, stderr = run_to_end(self.client._bridge, violin=self.name, target=entity, **request)
         code = "refused"
         if isinstance(status, ViolinError):

@@ -232,6 +232,8 @@ export interface Service extends ClassService, DeviceService, TrashService, Volu
     readonly update?: boolean
     readonly wait: boolean
     readonly timeoutMs: number
+    /** The time-out begins again when a job or a starting service has finished, however long that takes. */
+    readonly outlastsServices?: boolean
   }): AsyncIterable<Progress>
   /** Returns the topology of a VIOLIN of this host's owner. Applied unchanged, it changes nothing. */
   topology(request: {

@@ -33,6 +33,7 @@ import {
   containerWords,
   entityWords,
   keepValues,
+  isContainerUser,
   lanWords,
   maxVolumes,
   placementWords,
@@ -292,7 +293,7 @@ const requestFields = {
   },
   choosePorts: { name, ports: z.array(wantedPort).max(specLimits.entities) },
   plan: { topology, update },
-  apply: { topology, update, wait: z.boolean(), timeoutMs },
+  apply: { topology, update, wait: z.boolean(), timeoutMs, outlastsServices: z.boolean().exactOptional() },
   topology: { name, withOwnLab: z.boolean().exactOptional() },
   list: {},
   show: {
@@ -527,6 +528,8 @@ export const sessionRequest: z.ZodType<ClientSessionRequest> = z.union([
   z.strictObject({
     ...sessionTarget,
     freezeId: name.exactOptional(),
+    user: z.string().refine(isContainerUser).exactOptional(),
+    asService: z.literal(true).exactOptional(),
     argv: z.array(z.string().max(65_536)).max(4_096),
     terminal: z
       .strictObject({ rows: z.int().min(1).max(65_535), columns: z.int().min(1).max(65_535) })

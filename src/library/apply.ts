@@ -102,7 +102,7 @@ export async function applySource(
   source: TopologySource,
   options: ApplyOptions
 ): Promise<{ readonly name: string; readonly isCreated: boolean }> {
-  const { wait = true, timeoutMs = 120_000, pull = 'missing', replace = false, onProgress } = options
+  const { wait = true, timeoutMs, pull = 'missing', replace = false, onProgress } = options
   let isCreated = false
   const follow = async (rows: AsyncIterable<Progress>): Promise<void> => {
     for await (const row of rows) {

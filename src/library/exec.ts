@@ -4,6 +4,8 @@ import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { runSession } from '#client/streams/session.ts'
+import type { SessionRequest } from '#core/base/session.ts'
+import { isContainerUser } from '#core/spec/words.ts'
 
 /** Output that `exec` returns as text, bytes for each stream. */
 export const maxCollectedBytes: number = 64 * 1024 * 1024
@@ -19,6 +21,8 @@ export interface ExecOptions {
   /** Gets the bytes of standard output instead of the result. The stream stays open. */
   readonly stdout?: Writable
   readonly stderr?: Writable
+  /** `USER` or `USER:GROUP` (default: root, but in a service of Compose its own user). */
+  readonly user?: string | undefined
   /** Throws unless the exit status is 0 (default: true). */
   readonly check?: boolean
   /** Ends the program after this time, and throws `timeout` (default: none). */
@@ -57,7 +61,7 @@ export async function execIn(machine: Machine, command: Command, options: ExecOp
     stop.abort(new ViolinError('timeout', `${what} did not end within ${timeoutMs} ms`, 'raise `timeoutMs`'))
   const stdout = new Collector(tooLarge)
   const stderr = new Collector(tooLarge)
-  const request = { violin, entity, argv: argvOf(command) }
+  const request = { violin, entity, argv: argvOf(command), ...userFields(options.user) }
   const timer = timeoutMs === undefined ? undefined : setTimeout(timeOut, timeoutMs)
   let status: number
   try {
@@ -80,6 +84,13 @@ export async function execIn(machine: Machine, command: Command, options: ExecOp
   if (!check || status === 0) return completed
   const problem = `${what} ended with status ${status}${quoteErrors(completed.stderr)}`
   throw new ViolinError('refused', problem, 'correct the command, or accept its status with `check: false`')
+}
+
+/** Returns the fields of a session for a command of the user. Throws ViolinError `usage`. */
+export function userFields(user: string | undefined): Pick<SessionRequest, 'user' | 'asService'> {
+  if (user === undefined) return { asService: true }
+  if (isContainerUser(user)) return { user }
+  throw new ViolinError('usage', `${JSON.stringify(user)} is not a user`, 'write `web` or `1000:1000`')
 }
 
 /** Throws ViolinError `usage` for a list without a program, which would open a shell. */

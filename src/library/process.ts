@@ -3,7 +3,15 @@ import { PassThrough, type Readable, Writable } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { runSession } from '#client/streams/session.ts'
 import { checkMethods } from './arguments.ts'
-import { argvOf, type Command, describeCommand, execIn, type Machine, quoteErrors } from './exec.ts'
+import {
+  argvOf,
+  type Command,
+  describeCommand,
+  execIn,
+  userFields,
+  type Machine,
+  quoteErrors
+} from './exec.ts'
 import { readLine, UnreadOutput } from './output.ts'
 
 export interface WaitOptions {
@@ -60,7 +68,7 @@ class RunningProcess implements EntityProcess {
 
   constructor(machine: Machine, command: Command) {
     const { service, violin, entity } = machine
-    const request = { violin, entity, argv: [...announcePid, ...argvOf(command)] }
+    const request = { violin, entity, argv: [...announcePid, ...argvOf(command)], ...userFields(undefined) }
     const input = new PassThrough()
     // Input for a program that has ended is discarded.
     this.stdin = input.on('error', () => undefined)

@@ -332,7 +332,15 @@ checkMethods(Violin.prototype, {
   exec: [
     'entity',
     'command',
-    { input: 'any', stdout: 'object', stderr: 'object', check: 'boolean', signal: 'object', ...timeout }
+    {
+      input: 'any',
+      stdout: 'object',
+      stderr: 'object',
+      user: 'string',
+      check: 'boolean',
+      signal: 'object',
+      ...timeout
+    }
   ],
   spawn: ['entity', 'command'],
   copyTo: ['entity', 'local', 'path', copyOptions],

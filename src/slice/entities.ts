@@ -36,7 +36,7 @@ import { keptName, type SharedFolder } from '#core/spec/spec.ts'
 import type { RestartPolicy } from '#core/spec/words.ts'
 import { EntityPorts, type PortOptions } from './entity-ports.ts'
 import type { SliceEntity, SliceSpec } from './contract.ts'
-import { holdStart, sessionOf } from './entity-session.ts'
+import { holdStart, runCheck, sessionOf } from './entity-session.ts'
 import { faultSession } from './fault-session.ts'
 import type { EntityState, EntityStatus } from './status.ts'
 import { createEntry, type EntityEntry, isAlive, type MachineRun, statusOf } from './entity-state.ts'
@@ -54,11 +54,19 @@ import { hasMirrors, MirrorWait } from './machines/binds/mirror-wait.ts'
 import type { OpenFolder, SharedFolders } from './machines/shared-folders.ts'
 import { RunHealth } from './run-health.ts'
 import { sharedName } from './shared-name.ts'
-import type { Machine, MachineEvents, MachineSetup, StartMachine } from './machines/contract.ts'
+import {
+  imageProgram,
+  type Machine,
+  type MachineEvents,
+  type MachineSetup,
+  type StartMachine
+} from './machines/contract.ts'
 import { volumesOf } from '#core/spec/volumes.ts'
 import { findBinds, takeSharedFolder, volumeEntry } from './machines/volumes.ts'
 import { openBindStore } from './machines/binds/store.ts'
 import { pauseSession } from './copies/pause-session.ts'
+import { RunChecks } from './run-checks.ts'
+import { isService } from '#core/spec/service-words.ts'
 
 /** Maximum number of machines that boot at the same time, because booting needs much processor time. */
 const maxBoots = 4
@@ -564,6 +572,7 @@ export class Entities {
     const { violin, images, acceleration } = options
     const health = this.#renewHealth(entry)
     const output = this.#openOutput(spec, health)
+    const checking = this.#checksOf(entry, spec, health)
     const machine = start({
       violin,
       images,
@@ -595,6 +604,7 @@ export class Entities {
       spec,
       machine,
       output,
+      ...checking,
       identity,
       copy: files.copy,
       freeze: null,
@@ -617,6 +627,29 @@ export class Entities {
     return run
   }
 
+  /** The checks stop before the entity gets another machine. */
+  #checksOf(
+    entry: EntityEntry,
+    spec: SliceEntity,
+    health: RunHealth
+  ): Pick<MachineRun, 'checks' | 'program'> {
+    const { images, moved } = this.#options
+    const program: MachineRun['program'] = () => imageProgram({ entity: spec, images })
+    const current = (): MachineRun => entry.run as MachineRun
+    const checks = new RunChecks({
+      spec,
+      health,
+      program: isService(spec) ? program() : null,
+      run: (argv, signal) => runCheck(entry, this.hold, argv, signal),
+      hasMoved: () => hasMovedHere(moved, entry.name),
+      onWaiting: (reason) => this.#handleState(entry, current(), 'booting', reason),
+      onReady: () => this.#handleState(entry, current(), 'running', '', current().warnings),
+      onProgramFailure: () => this.#handleFailingProgram(entry, current()),
+      onMoveFailure: (reason) => this.#handleScriptFailure(entry, current(), reason)
+    })
+    return { checks, program }
+  }
+
   /** `run` returns null until the driver has returned the machine. */
   #reportHandlers(
     entry: EntityEntry,
@@ -630,6 +663,7 @@ export class Entities {
       program: (report) => {
         if (hasEnded(report) && !isDeepEqual(report, health.report)) output.endLines(['program'])
         health.setProgram(report)
+        run()?.checks.programChanged()
       },
       programFails: () => this.#handleFailingProgram(entry, run()),
       output: (source, bytes) => output.write(source, bytes),
@@ -669,6 +703,7 @@ export class Entities {
     if (!entry.hasFailed) this.#setState(entry, 'stopped', 'stopping')
     this.#refuseSessions(entry)
     this.#options.cancelTaps(entry.name)
+    run.checks.stop()
     run.freeze?.cancel()
     run.mirrorWait?.cancel()
     run.copy?.stream.destroy()
@@ -707,6 +742,7 @@ export class Entities {
       case 'running':
         run.warnings = warnings.map((text) => redactOutput(text, run.spec.env))
         if (run.runningSince !== null) return this.#options.onChange(this.#status(entry))
+        if (!run.checks.booted(run.isRestored)) return
         run.runningSince = performance.now()
         run.outputWarnings = run.output.warnings(entry.health?.status.program)
         // A program may have failed until `run:` or another machine was ready.
@@ -734,6 +770,7 @@ export class Entities {
   #handleScriptFailure(entry: EntityEntry, run: MachineRun | null, reason: string): void {
     if (run === null || entry.run !== run || entry.hasFailed) return
     run.hasFailedScript = true
+    run.checks.stop()
     this.#ports.setLinks(entry)
     this.#handleFailure(entry, run, run.output.explain(reason))
     this.#reconcilePending(entry)

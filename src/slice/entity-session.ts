@@ -1,12 +1,13 @@
 /** Passes a session to the machine of an entity, after a short pause or restart if necessary. */
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
-import type { SessionRequest } from '#core/base/session.ts'
+import type { SessionCommand, SessionRequest } from '#core/base/session.ts'
 import { waitsForPrograms } from '#core/status/reasons.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import type { ProgramResult, RunOptions } from '#process/sessions/program-result.ts'
 import { type EntityEntry, isAlive, type MachineRun } from './entity-state.ts'
 import type { Hold } from './machines/hold.ts'
+import { launchCommand } from './machines/launch.ts'
 
 /** Returns the function that serves a session over a stream. Throws ViolinError. */
 export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionRequest): (stream: Duplex) => void {
@@ -28,10 +29,32 @@ export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionReques
     else if (!stream.destroyed) {
       run.openSessions++
       stream.once('close', () => run.openSessions--)
-      run.machine.session(request, stream)
+      run.machine.session(commandOf(run, request), stream)
     }
   }
   return serve
+}
+
+function commandOf({ spec, program }: MachineRun, request: SessionRequest): SessionCommand {
+  const { user, asService, argv, terminal } = request
+  if (user === undefined && asService !== true) return request
+  const options = { user, hasTerminal: terminal !== undefined }
+  return { ...request, argv: launchCommand(spec, program(), argv.length > 0 ? argv : ['sh', '-l'], options) }
+}
+
+/** Runs a check. Returns null if the machine stands still before or during that. Throws ViolinError. */
+export async function runCheck(
+  entry: EntityEntry,
+  hold: Hold,
+  argv: readonly string[],
+  signal: AbortSignal
+): Promise<ProgramResult | null> {
+  const { run } = entry
+  const standsStill = (): boolean =>
+    run === null || run.freeze !== null || hold.includes(entry) || hold.isPaused(run)
+  if (run === null || standsStill()) return null
+  const result = await run.machine.run(argv, { signal })
+  return result.status !== 0 && standsStill() ? null : result
 }
 
 /** Runs a program when the machine is no longer paused. Throws ViolinError, also if the machine has ended meanwhile. */

@@ -9,6 +9,8 @@ import type { MirrorWait } from './machines/binds/mirror-wait.ts'
 import { type IncomingCopy, type Machine, warningsFrom } from './machines/contract.ts'
 import type { RunHealth } from './run-health.ts'
 import { bindStoreName } from './shared-name.ts'
+import type { ImageProgram } from '#images/container/program.ts'
+import type { RunChecks } from './run-checks.ts'
 
 /** The time in which the programs of a machine stand still for a copy (copies/outgoing.ts). */
 interface Freeze {
@@ -25,6 +27,9 @@ export interface MachineRun {
   spec: SliceEntity
   readonly machine: Machine
   readonly output: MachineOutput
+  readonly checks: RunChecks
+  /** Returns that of its image, with the settings of the machine. */
+  readonly program: () => ImageProgram | null
   readonly identity: EntityRun
   readonly copy: IncomingCopy | undefined
   freeze: Freeze | null

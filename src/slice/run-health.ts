@@ -1,11 +1,14 @@
-/** Keeps what a machine reports about its program and its disk, and the offset of its clock. */
+/** Keeps what a machine reports about its program and its disk, the result of its health check, and the offset of its clock. */
 import { activeFaults, type MachineFaults } from '#core/status/machine-faults.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
-import { type ProgramReport, settledMs } from '#core/status/program.ts'
+import type { Health } from '#core/run/health.ts'
+import { type ProgramReport, type ProgramStatus, settledMs } from '#core/status/program.ts'
 import type { EntityStatus } from './status.ts'
 
 /** Changes wait for this time, so that a guest cannot flood the daemon. */
 const reportDelayMs = 100
+
+type CheckStatus = Pick<ProgramStatus, 'health' | 'checkOutput' | 'isPending'>
 
 export class RunHealth {
   clockOffsetS = 0
@@ -13,6 +16,7 @@ export class RunHealth {
   cannotStart = false
   readonly #onChange: () => void
   #program: ProgramReport | null = null
+  #check: CheckStatus = {}
   /** What shows that the disk is full. */
   readonly #signsOfFullDisk = new Set<'space' | 'output'>()
   /** The restarts that no longer need attention. */
@@ -32,7 +36,7 @@ export class RunHealth {
       ...(this.cannotStart && { cannotStart: true as const })
     }
     return {
-      ...(program !== null && { program: { ...program, ...trouble } }),
+      ...(program !== null && { program: { ...program, ...trouble, ...checkOf(program, this.#check) } }),
       ...(this.#signsOfFullDisk.size > 0 && { isDiskFull: true })
     }
   }
@@ -52,6 +56,19 @@ export class RunHealth {
     if (report.state === 'running' && report.restarts > 0)
       this.#settleTimer = setTimeout(() => this.settle(), settledMs).unref()
     this.#reportSoon()
+  }
+
+  setCheck({ state, isPending }: Pick<Health, 'state' | 'isPending'>, output: string): void {
+    // The output of later failures can differ each time.
+    const { checkOutput = output } = this.#check
+    const check = {
+      health: state,
+      ...(isPending && { isPending }),
+      ...(state === 'unhealthy' && { checkOutput })
+    }
+    if (isDeepEqual(check, this.#check)) return
+    this.#check = check
+    this.reportNow()
   }
 
   setDiskFull(sign: 'space' | 'output', isFull: boolean): void {
@@ -77,4 +94,12 @@ export class RunHealth {
   #reportSoon(): void {
     this.#reportTimer ??= setTimeout(() => this.reportNow(), reportDelayMs).unref()
   }
+}
+
+/** The results of a program's last run say nothing about its next one. */
+function checkOf({ state }: ProgramReport, check: CheckStatus): CheckStatus {
+  if (check.health === undefined || state === 'running' || state === 'paused') return check
+  return state === 'exited'
+    ? {}
+    : { health: 'starting', ...(check.isPending && state === 'restarting' && { isPending: true }) }
 }

@@ -12,7 +12,7 @@ import { linkDirections } from '#core/spec/link.ts'
 import { maxThreads } from '#core/spec/words.ts'
 import { maxHostNics, maxWarnings } from '#core/spec/limits.ts'
 import { maxClockOffsetS } from '#core/status/machine-faults.ts'
-import { programFaults, programStates } from '#core/status/program.ts'
+import { healthStates, programFaults, programStates } from '#core/status/program.ts'
 import { kemText } from './trunks/kem.ts'
 import { maxVolumes } from '#core/spec/words.ts'
 
@@ -98,7 +98,10 @@ export const entityStatus = z.object({
       exitStatus: z.int().min(0).max(255).nullable(),
       restarts: count,
       recentRestarts: count.exactOptional(),
-      cannotStart: z.literal(true).exactOptional()
+      cannotStart: z.literal(true).exactOptional(),
+      health: z.enum(healthStates).exactOptional(),
+      checkOutput: text.exactOptional(),
+      isPending: z.literal(true).exactOptional()
     })
     .exactOptional(),
   /** Absent: it has none. */

@@ -45,7 +45,9 @@ export function serviceOf(host: TestHost, images: readonly string[] = []): Servi
 
 /** Applies a request, and returns its plan. */
 export async function applyRequest(host: TestHost, { topology, update }: PlanRequest): Promise<Plan> {
-  const rows = await collect(host.topologies.apply(await upload(host, topology), false, 20_000, update))
+  const rows = await collect(
+    host.topologies.apply(await upload(host, topology), false, 20_000, { update: update === true })
+  )
   return rows.flatMap((row) => (row.kind === 'plan' ? row.plan : []))[0] as Plan
 }
 

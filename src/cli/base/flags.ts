@@ -136,6 +136,25 @@ export function topologySettings({
   return { variables: new Map(set), ...(driver === undefined ? {} : { driver }) }
 }
 
+export const composeFlags: { profile: ListFlag; envFile: ListFlag } = {
+  profile: listFlag('NAME', 'Turn on the services of a Compose profile'),
+  envFile: listFlag('FILE', 'Read the variables of a Compose file from FILE instead of .env')
+}
+
+/** As {@link topologySettings}. Compose has a variable for each of its flags. */
+export function projectSettings({
+  profile = [],
+  envFile = [],
+  set = [],
+  ...flags
+}: FlagsOf<typeof topologyFlags & typeof composeFlags>): ReturnType<typeof topologySettings> {
+  const lists = { COMPOSE_PROFILES: profile, COMPOSE_ENV_FILES: envFile.map((file) => resolve(file)) }
+  const own = Object.entries(lists).flatMap(([name, list]) =>
+    list.length === 0 ? [] : [[name, list.join()] as const]
+  )
+  return topologySettings({ ...flags, set: [...set, ...own] })
+}
+
 export const localFlag: { local: SwitchFlag } = { local: switchFlag('Run all machines on this host') }
 
 export const updateFlag: { update: SwitchFlag } = {

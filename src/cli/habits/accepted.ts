@@ -1,4 +1,5 @@
 /** Rewrites the forms of other tools that we accept into our own. */
+import { resolve } from 'node:path'
 
 /** Commands whose argument can be a topology file, which Compose, kubectl and containerlab pass with a flag. */
 const fileVerbs: ReadonlySet<string> = new Set(['apply', 'plan', 'up', 'down', 'delete', 'graph'])
@@ -12,13 +13,12 @@ export function standardArguments(args: readonly string[]): readonly string[] {
   if (verb === 'logs') return args.flatMap((arg) => (/^-n\d+$/.test(arg) ? ['-n', arg.slice(2)] : arg))
   if (verb === 'fault' && rest[0] === 'clock') return withOffsetLast(args)
   if (verb === 'daemon' && rest[0] === 'status') return rest
-  return fileVerbs.has(verb) ? [verb, ...withoutFileFlag(rest)] : args
+  return fileVerbs.has(verb) ? [verb, ...withoutFileFlags(rest)] : args
 }
 
 /** Flags of Docker's `exec` with a value, and the words before the command that have the same effect; null: none have. */
 const execOptions: ReadonlyMap<string, (value: string) => readonly string[] | null> = new Map(
   Object.entries({
-    '-u|--user': (user: string) => (['root', '0'].includes(user) ? [] : null),
     '-e|--env': (variable: string) => (/^\w+=/.test(variable) ? ['env', variable] : null),
     '-w|--workdir': (folder: string) => ['sh', '-c', 'cd "$0" && exec "$@"', folder]
   }).flatMap(([flags, words]) => flags.split('|').map((flag) => [flag, words] as const))
@@ -29,6 +29,9 @@ function withEndOfFlags(args: readonly string[], prefix: readonly string[] = [])
   const [target = args.length, command] = args.flatMap((arg, index) => (arg.startsWith('-') ? [] : [index]))
   if (args.slice(0, target).includes('-T'))
     return withEndOfFlags(args.toSpliced(args.indexOf('-T'), 1), prefix)
+  // In one word, the user cannot be taken for the machine.
+  if (['-u', '--user'].includes(args[target - 1] ?? '') && command !== undefined)
+    return withEndOfFlags(args.toSpliced(target - 1, 2, `--user=${args[target]}`), prefix)
   const option =
     command === undefined ? null : execOptions.get(args[target - 1] ?? '')?.(args[target] as string)
   if (option != null) return withEndOfFlags(args.toSpliced(target - 1, 2), [...prefix, ...option])
@@ -46,6 +49,18 @@ function withEndOfFlags(args: readonly string[], prefix: readonly string[] = [])
 function withOffsetLast(args: readonly string[]): readonly string[] {
   const at = args.findIndex((arg) => /^-\d/.test(arg))
   return at < 0 || args.includes('--') ? args : [...args.toSpliced(at, 1), '--', args[at] as string]
+}
+
+/** Several files are those of one Compose project. */
+function withoutFileFlags(args: readonly string[]): readonly string[] {
+  const split = args.flatMap((arg) =>
+    arg.startsWith('--file=') ? ['--file', arg.slice('--file='.length)] : arg
+  )
+  const isFlag = (index: number): boolean => ['-f', '--file'].includes(split[index] ?? '')
+  const files = split.filter((_, index) => isFlag(index - 1))
+  if (files.length < 2) return withoutFileFlag(args)
+  const others = split.filter((_, index) => !isFlag(index) && !isFlag(index - 1))
+  return [files[0] as string, `--set=COMPOSE_FILE=${files.map((file) => resolve(file)).join(':')}`, ...others]
 }
 
 function withoutFileFlag(args: readonly string[]): readonly string[] {

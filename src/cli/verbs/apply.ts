@@ -19,14 +19,14 @@ import { noticeOnInterrupt } from '../base/interruption.ts'
 import { formatPlan } from '#client/base/plan-text.ts'
 import { showProgress } from '#client/base/progress.ts'
 import {
-  durationFlag,
   jsonFlag,
   labRootFlag,
   localFlag,
   optionalArgument,
   pullFlag,
   topologyFlags,
-  topologySettings,
+  composeFlags,
+  projectSettings,
   updateFlag,
   violinNameFlag,
   yesFlag
@@ -35,6 +35,7 @@ import { lifecycleOf } from '../base/lifecycle.ts'
 import { briefProgress } from '../host/brief-progress.ts'
 import { confirmPorts, outsideQuestion, writesQuestion } from '../host/confirm-access.ts'
 import { canAsk } from '../base/questions.ts'
+import { parseDuration } from '#client/base/duration.ts'
 
 /** Machines that an error names. */
 const maxNamed = 5
@@ -46,10 +47,17 @@ export const fileArgument: Argument<string> & { readonly optional: true } = opti
 
 const applyFlags = {
   wait: { kind: 'boolean', default: true, brief: 'Wait until all machines run' },
-  timeout: durationFlag('Longest time to wait', '120s'),
+  timeout: {
+    kind: 'parsed',
+    parse: parseDuration,
+    optional: true,
+    placeholder: 'TIME',
+    brief: 'Longest time to wait (default: 120s, besides jobs and health checks of Compose)'
+  },
   ...updateFlag,
   ...pullFlag,
   ...topologyFlags,
+  ...composeFlags,
   ...localFlag,
   ...violinNameFlag,
   ...labRootFlag,
@@ -113,7 +121,7 @@ async function applyFile(
     update,
     timeoutMs: timeout,
     follow: (rows) => showProgress(rows, json, ''),
-    ...topologySettings(settings),
+    ...projectSettings(settings),
     confirmOutside: outsideQuestion(asking),
     confirmWrites: writesQuestion(asking),
     ...(setUp === undefined ? { buildImage: undefined } : { setUp: () => (settingUp ??= setUp()) })

@@ -11,13 +11,22 @@ import {
   localFlag,
   violinNameFlag,
   topologyFlags,
-  topologySettings,
+  composeFlags,
+  projectSettings,
   updateFlag
 } from '../base/flags.ts'
 
 export const plan: Command = defineCommand({
   docs: { brief: 'Show what `up` would change, and why' },
-  flags: { ...updateFlag, ...topologyFlags, ...localFlag, ...violinNameFlag, ...labRootFlag, ...jsonFlag },
+  flags: {
+    ...updateFlag,
+    ...topologyFlags,
+    ...composeFlags,
+    ...localFlag,
+    ...violinNameFlag,
+    ...labRootFlag,
+    ...jsonFlag
+  },
   positional: [fileArgument],
   async func({ json, update, name, labRoot, local, ...settings }, file) {
     let outside: readonly string[] = []
@@ -28,7 +37,7 @@ export const plan: Command = defineCommand({
       labRoot,
       local,
       update,
-      ...topologySettings(settings),
+      ...projectSettings(settings),
       confirmOutside: (_, paths) => Promise.resolve(void (outside = paths)),
       confirmWrites: (_, folders) => Promise.resolve(void (written = folders)),
       onInherited: (names) => inherited.push(...names)

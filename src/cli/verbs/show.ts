@@ -263,7 +263,16 @@ export function entityTable({ entities }: Pick<Show, 'entities'>): Styled {
 
 function programTable({ entities }: Show): readonly Styled[] {
   const rows = entities.flatMap(({ name, program }) =>
-    program === undefined ? [] : [[name, program.state, program.exitStatus, program.restarts]]
+    program === undefined
+      ? []
+      : [
+          [
+            name,
+            program.state === 'running' ? (program.health ?? 'running') : program.state,
+            program.exitStatus,
+            program.restarts
+          ]
+        ]
   )
   return rows.length === 0 ? [] : [line(), table(['name', 'program', 'last exit', 'restarts'], rows)]
 }

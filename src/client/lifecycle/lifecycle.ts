@@ -249,11 +249,7 @@ export class Lifecycle {
     // A first save finds a reason to ask, so that a refusal leaves all programs running.
     const isSaved = confirmUnsaved === undefined || (await this.#save(lab, { exactFor: stopping }, reported))
     if (!isSaved) await confirmUnsaved()
-    await stopPrograms(
-      this.#service,
-      violin,
-      entities.filter(({ name }) => stopping.includes(name))
-    )
+    await stopPrograms(this.#service, violin, entities, stopping)
     const sync = lab.newSync()
     try {
       const isComplete = await this.#save(lab, { sync, exactFor: stopping, stopping }, reported)

@@ -6,6 +6,8 @@ import { namesProgram } from '#core/spec/programs.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
 import { runSession } from '../streams/session.ts'
+import { stopGroups } from '#core/run/service-life.ts'
+import { stopGraceMs } from '#core/spec/service-words.ts'
 
 /** Time for the shutdown scripts of one machine. */
 const maxShutdownMs = 60_000
@@ -35,17 +37,27 @@ export async function runShutdownScripts(
   })
 }
 
-/** Stops the watched programs with their signals, because a frozen machine ends without that step. */
+/**
+ * Stops the watched programs of `names` with their signals, because a frozen machine ends without that step. A service that
+ * depends on another one of `stopping` ends before that one.
+ */
 export async function stopPrograms(
   service: Service,
   violin: string,
-  entities: readonly TopologyEntity[]
+  stopping: readonly TopologyEntity[],
+  names: readonly string[] = stopping.map(({ name }) => name)
 ): Promise<void> {
-  const withPrograms = entities.filter(({ image, container }) => image !== 'tiny' || namesProgram(container))
-  await inParallel(withPrograms, parallelShutdowns, async ({ name }) => {
-    const signal = AbortSignal.timeout(maxShutdownMs)
-    const request = { violin, entity: name, argv: ['sh', '-c', stopProgram] }
-    // A machine that is not running has no program.
-    await runSession(service, request, { input: null, signal }).catch(() => undefined)
-  })
+  const groups = stopGroups(
+    stopping.filter(({ image, container }) => image !== 'tiny' || namesProgram(container))
+  )
+  for (const group of groups) {
+    // The slices stop the last ones.
+    const early = group === groups.at(-1) ? group.filter(({ name }) => names.includes(name)) : group
+    await inParallel(early, parallelShutdowns, async (machine) => {
+      const signal = AbortSignal.timeout(stopGraceMs(machine) + maxShutdownMs)
+      const request = { violin, entity: machine.name, argv: ['sh', '-c', stopProgram] }
+      // A machine that is not running has no program.
+      await runSession(service, request, { input: null, signal }).catch(() => undefined)
+    })
+  }
 }

@@ -15,6 +15,9 @@ import { withInventory } from '../lab-folder/inventory.ts'
 import { withRunningLab } from '../lab-folder/running-lab.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import { untilHostsStart } from './named-hosts.ts'
+import { isService } from '#core/spec/service-words.ts'
+
+const applyTimeoutMs = 120_000
 
 export type PlanRequest = Parameters<Service['plan']>[0]
 export type Source = string | InlineTopology | undefined
@@ -34,14 +37,15 @@ export interface ApplySourceOptions extends SourceOptions {
   readonly pull: PullPolicy
   readonly json?: boolean
   /** Longest wait for the hosts that the topology names. */
-  readonly timeoutMs: number
+  readonly timeoutMs: number | undefined
   /** Shows the progress of that wait. */
   readonly follow: (rows: AsyncIterable<Progress>) => Promise<void>
 }
 
 export interface PreparedApply {
   readonly request: PlanRequest
-  apply(lifecycle: Lifecycle, wait: boolean, timeoutMs: number): Promise<AsyncIterable<Progress>>
+  /** Without `timeoutMs`, jobs and health checks get the time that they need. */
+  apply(lifecycle: Lifecycle, wait: boolean, timeoutMs: number | undefined): Promise<AsyncIterable<Progress>>
 }
 
 /** Throws ViolinError. */
@@ -94,7 +98,7 @@ export async function readRequest(
 export async function prepareApply(
   host: Host,
   source: Source,
-  { pull, json = false, timeoutMs: hostsTimeoutMs, follow, ...options }: ApplySourceOptions
+  { pull, json = false, timeoutMs: hostsTimeoutMs = applyTimeoutMs, follow, ...options }: ApplySourceOptions
 ): Promise<PreparedApply> {
   let imported: { readonly places: ExecPlaces; readonly lab: ForeignLab } | undefined
   const request = await readRequest(host.service, source, {
@@ -111,7 +115,9 @@ export async function prepareApply(
   return {
     request,
     apply: async (lifecycle, wait, timeoutMs) => {
-      const rows = await lifecycle.apply({ ...request, wait, timeoutMs })
+      const outlastsServices = timeoutMs === undefined && request.topology.entities.some(isService)
+      const limit = { timeoutMs: timeoutMs ?? applyTimeoutMs, ...(outlastsServices && { outlastsServices }) }
+      const rows = await lifecycle.apply({ ...request, wait, ...limit })
       return imported === undefined
         ? rows
         : withInventory(withExecPlaces(rows, imported.places), host.service, request.topology, imported.lab)

@@ -44,6 +44,10 @@ export interface SessionCommand {
 export interface SessionRequest extends SessionTarget, SessionCommand {
   /** The id of a freeze. The program runs during that freeze, and cannot start after it. */
   readonly freezeId?: string
+  /** `USER` or `USER:GROUP`, for a program that gets the limits and capabilities of the machine's own one. Absent: plain root. */
+  readonly user?: string
+  /** In a service, the program runs as the service's own one does, unless `user` is set. */
+  readonly asService?: true
 }
 
 /**

@@ -23,6 +23,7 @@ import {
   type SpecNic,
   withNewFiles
 } from '../spec/spec.ts'
+import { withNextStart } from '../run/service-life.ts'
 
 /** Change of a link: resets it if requested, then sets values and plugs the cable in or out. */
 export interface LinkEdit {
@@ -69,7 +70,7 @@ export function withPower(spec: Spec, name: string, on: boolean, ranOn: HostId |
         : `to remove it: violin network device remove ${spec.name} ${name}`
     )
   const { stopped: wasStopped, waitsFor: _waitsFor, ...rest } = entity
-  if (on) return withEntity(spec, rest)
+  if (on) return withEntity(spec, wasStopped === true ? withNextStart(rest) : rest)
   if (wasStopped === true || ranOn === null || !entity.hosts.includes(ranOn))
     return withEntity(spec, { ...rest, stopped: true })
   const hosts = [ranOn, ...entity.hosts.filter((host) => host !== ranOn)]

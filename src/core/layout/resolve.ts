@@ -82,6 +82,7 @@ export function resolveTopology(
   const volumes = resolveVolumes(topology, previous, idle)
   const entities = addressed.map(({ entity, nics }) => {
     const place = placement.entities.get(entity.name)
+    const former = findByName(previous?.entities ?? [], entity.name)
     const { routes, computesRoutes } = routesOf(entity, nics, topology, addressed)
     return fromFields<SpecEntity, EntityWords>(
       {
@@ -107,14 +108,12 @@ export function resolveTopology(
         volumes: volumes.get(entity.name),
         binds: bindsOf(entity),
         rollback: rollbackOf(entity, previous),
-        generation: previous === null ? 0 : (findByName(previous.entities, entity.name)?.generation ?? 0),
+        generation: former?.generation ?? 0,
+        starts: former?.starts,
         container: entity.container,
         click: entity.click,
-        jetway:
-          entity.jetway === undefined
-            ? undefined
-            : { ...entity.jetway, enabled: entity.jetway.enabled === true },
-        exit: isGuest(entity) ? findByName(previous?.entities ?? [], entity.name)?.exit : undefined,
+        jetway: entity.jetway && { ...entity.jetway, enabled: entity.jetway.enabled === true },
+        exit: isGuest(entity) ? former?.exit : undefined,
         device: entity.device,
         by: entity.by,
         stopped: undefined,

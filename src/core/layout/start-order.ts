@@ -3,6 +3,7 @@ import { findByName } from '../base/find-by-name.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import type { Spec, SpecEntity, Topology, TopologyEntity } from '../spec/spec.ts'
 import { withoutKeepers } from '../spec/spec.ts'
+import type { Condition } from '../spec/service-words.ts'
 
 type Ordered = Pick<TopologyEntity, 'name' | 'after'>
 
@@ -37,20 +38,26 @@ export function withStartOrder(
     readonly former: Spec | null
     readonly starting: ReadonlySet<string>
     readonly away: Pick<ReadonlySet<string>, 'has'>
-    readonly isRunning: (name: string) => boolean
+    /** Returns whether an entity runs, and its program is as another one needs it. */
+    readonly isMet: (name: string, condition: Condition) => boolean
   }
 ): Spec {
-  const { former, starting, away, isRunning } = state
+  const { former, starting, away, isMet } = state
   const ordered = spec.entities.map((entity): SpecEntity => {
     const awaited = findByName(former?.entities ?? [], entity.name)?.waitsFor
     if (awaited === undefined && (!starting.has(entity.name) || away.has(entity.name))) return entity
     const waitsFor = (findByName(entities, entity.name)?.after ?? []).filter(
       (name) =>
-        !away.has(name) && (starting.has(name) || awaited?.includes(name) === true || !isRunning(name))
+        !away.has(name) &&
+        (starting.has(name) || awaited?.includes(name) === true || !isMet(name, conditionOf(entity, name)))
     )
     return waitsFor.length === 0 ? entity : { ...entity, stopped: true, waitsFor }
   })
   return { ...spec, entities: ordered }
+}
+
+export function conditionOf({ dependsOn = {} }: SpecEntity, awaited: string): Condition {
+  return new Map(Object.entries(dependsOn)).get(awaited) ?? 'started'
 }
 
 /** Returns the entities that wait for others. */

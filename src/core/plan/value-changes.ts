@@ -12,6 +12,7 @@ import type { EntityFile, Spec, SpecEntity, SpecLan, SpecNic } from '../spec/spe
 import { type Words, writeWords } from '../spec/word-types.ts'
 import { containerWords, entityWords, lanWords, violinWords } from '../spec/words.ts'
 import { mountOf } from '../spec/volumes.ts'
+import { serviceWords } from '../spec/service-words.ts'
 
 export interface ValueChange {
   /** The entity or vLAN and its setting, such as `vhost1 eth0`. */
@@ -35,7 +36,7 @@ const maxText = 60
 const maxListedFiles = 10
 const hidden = '(hidden)'
 /** Settings to which a file can pass the value of a variable. */
-const commandSettings = ['command', 'entrypoint', 'ready', 'run']
+const commandSettings = ['command', 'entrypoint', 'ready', 'run', 'service healthcheck']
 
 export function violinValueChanges(before: Spec, after: Spec): ValueChange[] {
   const values = ({ access, dns, delays, faults, ...spec }: Spec): Values =>
@@ -119,7 +120,8 @@ function lanValues(lan: SpecLan): Values {
 }
 
 function entityValues(entity: SpecEntity): Values {
-  const { kind, driver, image, memoryMiB, restart, click, container = {} } = entity
+  const { kind, driver, image, memoryMiB, restart, click } = entity
+  const { service: { env: serviceEnv = [], ...service } = {}, ...container } = entity.container ?? {}
   const { rules: ownRules = [], ...withoutRules } = entity
   const nics = entity.nics.map(({ name, lan, ips, link = {} }) => ({
     [name]: ips.map((ip) => ip.split('/')[0]).join(' ') || 'no address',
@@ -144,6 +146,8 @@ function entityValues(entity: SpecEntity): Values {
       ),
       ...Object.fromEntries((entity.binds ?? []).map(({ path, folder }) => [`volume ${path}`, folder])),
       ...wordTexts(containerWords, container),
+      ...prefixed('service', wordTexts(serviceWords, service)),
+      ...Object.fromEntries(serviceEnv.map((row) => [`env ${row.split('=', 1).join()}`, row])),
       ...wordTexts(entityWords, withoutRules),
       alias: aliasesOf(entity).join(' ') || undefined,
       'nat.kind': entity.natKind,
@@ -181,7 +185,15 @@ function fileValue(file: EntityFile): Value {
 
 function wordTexts<T>(words: Words<T>, from: NoInfer<T>): Record<string, string> {
   const written = Object.entries(writeWords(words, from))
-  return Object.fromEntries(written.map(([key, value]) => [key, [value].flat().join(' ')]))
+  return Object.fromEntries(written.map(([key, value]) => [key, textOf(value)]))
+}
+
+function textOf(value: unknown): string {
+  if (Array.isArray(value)) return value.map(textOf).join(' ')
+  if (typeof value !== 'object' || value === null) return String(value)
+  return Object.entries(value)
+    .map(([key, part]) => `${key} ${textOf(part)}`)
+    .join(', ')
 }
 
 function texts(values: Readonly<Record<string, string | undefined>>): Values {
@@ -201,7 +213,8 @@ function prefixed(prefix: string, values: Readonly<Record<string, string>>): Rec
 /** Returns the changes without those values that can contain a variable of the user's environment, or of a `.env`. */
 export function withHiddenValues(changes: readonly ValueChange[]): ValueChange[] {
   return changes.map((change) => {
-    if (!/^\S+ (?:command|entrypoint|ready|run|hostname|alias|user|workdir)$/.test(change.of)) return change
+    if (!/^\S+ (?:command|entrypoint|ready|run|hostname|alias|user|workdir|service \w+)$/.test(change.of))
+      return change
     return { of: change.of, from: change.from && hidden, to: change.to && hidden }
   })
 }

@@ -98,7 +98,11 @@ export class ReachableNames {
     const asker = findByName(this.multihomed, machine.name) ?? endpointOf(machine, { entities: [], lans: [] })
     const nics = asker.nics.map((nic) => ({ ...nic, ips: nic.ips.map(isIpv6) }))
     const key = JSON.stringify([asker.isRouter, asker.setsRoutes, asker.gateways, nics])
-    return this.#views.getOrInsertComputed(key, () => this.#viewOf(asker))
+    const view = this.#views.getOrInsertComputed(key, () => this.#viewOf(asker))
+    const own = machine.container?.service?.hosts
+    return own === undefined
+      ? view
+      : this.#views.getOrInsertComputed(JSON.stringify([key, own]), () => withOwnRows(view, own))
   }
 
   #viewOf(asker: Endpoint): readonly NameRow[] {
@@ -197,6 +201,12 @@ export class ReachableNames {
     }
     return lans
   }
+}
+
+/** `own` has rows as `NAME=ADDRESS`, which replace the others of their names. */
+function withOwnRows(rows: readonly NameRow[], own: readonly string[]): NameRow[] {
+  const added = own.map((row) => row.split('=')).map(([name = '', ip = '']) => ({ name, ip }))
+  return [...added, ...rows.filter(({ name }) => findByName(added, name) === undefined)]
 }
 
 function hasFamily(ips: readonly string[], ipv6: boolean): boolean {

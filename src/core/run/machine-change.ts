@@ -23,8 +23,8 @@ export interface MachineSpec extends SpecEntity {
 }
 
 /**
- * Whether a change of a field that is not a word restarts the machine. `files`, `volumes` and the live part are compared separately. `start` is
- * generated text, which may differ between releases, so `services` is compared instead. Fields of later releases are
+ * Whether a change of a field that is not a word restarts the machine. `files`, `volumes`, `starts` and the live part are compared
+ * separately. `start` is generated text, which may differ between releases, so `services` is compared instead. Fields of later releases are
  * unknown here and ignored.
  */
 const restarts: Readonly<Record<Exclude<keyof MachineSpec, keyof EntityWords>, boolean>> = {
@@ -63,6 +63,7 @@ const restarts: Readonly<Record<Exclude<keyof MachineSpec, keyof EntityWords>, b
   pinned: false,
   restart: false,
   generation: false,
+  starts: false,
   waitsFor: false,
   start: false,
   generated: false,
@@ -81,6 +82,7 @@ export function restartCauses(running: MachineSpec, desired: MachineSpec): (keyo
   const changed = restartFields.filter((field) => !isDeepEqual(running[field], desired[field]))
   if (!isDeepEqual(ownFiles(running), ownFiles(desired))) changed.push('files')
   if (!isDeepEqual(mountedFiles(running), mountedFiles(desired))) changed.push('volumes')
+  if (running.starts !== desired.starts) changed.push('starts')
   if (restartsForNics(running.nics, desired)) changed.push('nics')
   return changed
 }

@@ -1,5 +1,4 @@
 /** What the words of a machine say about its watched program. */
-import type { SpecEntity } from './spec.ts'
 import type { ContainerSettings } from './words.ts'
 
 /** Returns whether the topology, and not the image, names the program. */
@@ -15,8 +14,4 @@ export function isVariableName(name: string): boolean {
 /** Shells drop variables with other names, so only the watched program gets those. */
 export function isShellVariable(name: string): boolean {
   return /^[A-Za-z_]\w*$/.test(name)
-}
-
-export function programOnlyVariables({ env }: Pick<SpecEntity, 'env'>): [name: string, value: string][] {
-  return Object.entries(env).filter(([name]) => !isShellVariable(name))
 }

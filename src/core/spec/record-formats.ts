@@ -50,5 +50,7 @@ export const recordFormats = {
   /** Volumes, and further mounts of a machine. */
   volumes: 32,
   /** Folders of the user that a machine mounts, or that a volume mirrors. */
-  binds: 33
+  binds: 33,
+  /** Health checks, jobs, and the other settings of a service of Compose. */
+  services: 34
 } as const

@@ -295,6 +295,8 @@ export interface SpecEntity extends EntityWords {
   readonly waitsFor?: readonly string[]
   /** Increases when the entity moves or is retried after a failure: claims of a lower generation are outranked. */
   readonly generation: number
+  /** How often its owner has started a service again. A service that has ended stays so until this increases. */
+  readonly starts?: number
   /** As in {@link TopologyEntity}. */
   readonly container?: ContainerSettings
   readonly click?: string

@@ -95,7 +95,6 @@ export interface Mounting extends Binding {
   readonly volumes?: readonly VolumeMount[]
 }
 
-/** Returns whether a machine has mounts that the previous release would ignore. */
 export function hasMounts({
   volumes,
   binds,
@@ -103,6 +102,3 @@ export function hasMounts({
 }: Mounting): boolean {
   return (volumes ?? binds ?? tmpfs ?? readOnly ?? permissions) !== undefined
 }
-
-/** Completes a sentence about the previous release (releases.ts). */
-export const lacksMounts = 'has no volumes and mounts'

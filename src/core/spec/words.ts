@@ -12,6 +12,7 @@ import { recordFormats } from './record-formats.ts'
 import { type Dns, dnsWords } from './dns/words.ts'
 import { maxSnapshotMs, minSnapshotMs, specLimits } from './limits.ts'
 import { delayWords, faultWords, maxPathRules, type PathRule } from './path-rules.ts'
+import { type Condition, conditions, type ServiceSettings, serviceWords } from './service-words.ts'
 import { isTmpfsOption, parseTmpfs } from './tmpfs.ts'
 import type { Words } from './word-types.ts'
 
@@ -198,6 +199,8 @@ export interface EntityWords extends Aliases {
   /** Each as `eth0=10.0.0.1/24`. */
   readonly assigns?: readonly string[]
   readonly waitSeconds?: number
+  /** By the names of other machines. */
+  readonly dependsOn?: Readonly<Record<string, Condition>>
   /** Only `netns` machines have it. Absent: root is their only user. */
   readonly users?: true
   /** Absent: that of its image. */
@@ -296,6 +299,12 @@ export const entityWords: Words<EntityWords> = {
     type: { kind: 'seconds', min: 1, max: maxWaitSeconds },
     brief: 'Time that a host waits before it first starts the machine, such as 10s; it begins after `after:`',
     format: recordFormats.delayedStarts
+  },
+  dependsOn: {
+    type: { kind: 'named', of: choice(conditions), max: specLimits.entities },
+    brief:
+      'Machine of `after:` → the state of its program for which this one waits. `down` stops this one first',
+    format: recordFormats.services
   },
   users: {
     type: { kind: 'flag' },
@@ -420,6 +429,7 @@ export interface ContainerSettings {
   readonly services?: 'none'
   /** Absent in a topology: `init` if the program is one (layout/inits.ts). Absent in a record: `program`. */
   readonly boot?: 'init' | 'program'
+  readonly service?: ServiceSettings
 }
 
 export const containerWords: Words<ContainerSettings> = {
@@ -499,8 +509,7 @@ export const containerWords: Words<ContainerSettings> = {
       hint: `is not a command of up to ${maxReadyLength} characters`,
       maxLength: maxReadyLength
     },
-    brief:
-      'A shell command that succeeds when the machine is ready. `up` and `after:` wait for it, for up to two minutes',
+    brief: 'A shell command that succeeds when the machine is ready. `up` and `after:` wait for it',
     format: recordFormats.watchedPrograms
   },
   respawn: {
@@ -519,6 +528,12 @@ export const containerWords: Words<ContainerSettings> = {
     brief:
       'init: the program of a container image is the first process of a virtual machine (default: if it is an init such as systemd)',
     format: recordFormats.initMachines
+  },
+  service: {
+    type: { kind: 'map', words: serviceWords },
+    brief:
+      'Makes the program a service of Compose: its health is checked, `up` starts it again after its end, and `exec` runs as its user',
+    format: recordFormats.services
   }
 }
 

@@ -1,7 +1,13 @@
-/** Derives the starts and ends of a machine's program from two of its reports. */
+/** Derives the starts, ends and changes of health of a machine's program from two of its reports. */
 import { hasEnded, loopRestarts, type ProgramStatus } from './program.ts'
 
-const programEventKinds = ['program-started', 'program-ended', 'program-looping'] as const
+const programEventKinds = [
+  'program-started',
+  'program-ended',
+  'program-looping',
+  'program-healthy',
+  'program-unhealthy'
+] as const
 
 export interface ProgramEvent {
   readonly kind: (typeof programEventKinds)[number]
@@ -17,6 +23,15 @@ export function isProgramEvent({ kind }: { readonly kind: string }): boolean {
 
 /** `before` undefined: this is the first report since the machine started. All restarts of a loop are one event. */
 export function programEvents(before: ProgramStatus | undefined, after: ProgramStatus): ProgramEvent[] {
+  return [...runEvents(before, after), ...healthEvents(before, after)]
+}
+
+function healthEvents(before: ProgramStatus | undefined, { health }: ProgramStatus): ProgramEvent[] {
+  if (health === undefined || health === 'starting' || health === before?.health) return []
+  return [{ kind: `program-${health}`, text: `is ${health}` }]
+}
+
+function runEvents(before: ProgramStatus | undefined, after: ProgramStatus): ProgramEvent[] {
   const ended: ProgramEvent = { kind: 'program-ended', text: `ended with status ${after.exitStatus}` }
   if (isLooping(after)) {
     const text = `keeps ending, last with status ${after.exitStatus}`

@@ -26,7 +26,16 @@ export function hasEnded({ state }: ProgramReport): boolean {
   return state === 'exited' || state === 'restarting'
 }
 
+export const healthStates = ['starting', 'healthy', 'unhealthy'] as const
+export type HealthState = (typeof healthStates)[number]
+
 export interface ProgramStatus extends ProgramReport {
+  /** Of a service with a health check, until its program has ended for good. */
+  readonly health?: HealthState
+  /** The last lines of the check that has made it unhealthy. */
+  readonly checkOutput?: string
+  /** Its health check has not succeeded yet, and commands still wait for that. */
+  readonly isPending?: true
   /** Its restarts since it last ran for {@link settledMs}, without those during the start of the machine; absent: none. */
   readonly recentRestarts?: number
   /** It has failed during the start of its machine, which stays `booting` until the program stays up and is ready. */

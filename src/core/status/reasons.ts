@@ -12,7 +12,7 @@ export const retryNotice = ' (it is started again soon)'
 export const heldNotice = 'waits for the other hosts of a rollback'
 /** The reason of an entity that boots for long. */
 export const scriptNotice = 'its `run:` script has not ended'
-/** The reason of a booting machine whose scripts have ended. */
+/** The start of the reason of a booting machine whose scripts have ended. */
 export const readyNotice = 'waits for its `ready:` check'
 /** The reason of a booting machine whose programs wait for a pass of the mirror. */
 export const mirrorNotice = "waits for the files of the lab's folder"
@@ -45,7 +45,7 @@ export function waitKind(
 
 /** Returns whether a booting machine only waits for the user's script, program or check. */
 export function waitsForPrograms(reason: string): boolean {
-  return reason === scriptNotice || reason === readyNotice || reason.startsWith(programNotice)
+  return reason === scriptNotice || reason.startsWith(readyNotice) || reason.startsWith(programNotice)
 }
 
 /** Separates a refusal from other failures of an entity. */

@@ -16,6 +16,8 @@ export const eventKinds = {
     'Another host runs the same machine with a higher claim; the ports of the copy here are closed.',
   'program-started': 'The program of a machine started, or stays up after a loop.',
   'program-ended': 'The program of a machine ended; the text has its status.',
+  'program-healthy': 'The health check of a service succeeded, for the first time or again.',
+  'program-unhealthy': 'The health check of a service keeps failing.',
   'program-looping':
     'The program of a machine keeps ending; see `violin logs`. Its further restarts are no events.',
   'fault-started': 'A fault of `violin fault` took effect; the text names the fault.',
@@ -133,6 +135,7 @@ export const faultKinds: ReadonlySet<EventKind> = new Set<EventKind>([
   'entity-failed',
   'entity-warning',
   'program-looping',
+  'program-unhealthy',
   'files-displaced',
   'snapshot-failed',
   'snapshot-set-aside',

@@ -155,7 +155,7 @@ export class Loads {
     | 'missingDrivers'
     | 'hasSubordinateIds'
     | 'sharesUsr'
-    | 'lacksMounts'
+    | 'runsPreviousRelease'
     | 'isUnjailed'
     | 'jailRemedy'
   > {
@@ -165,7 +165,7 @@ export class Loads {
         missingDrivers: missingDriversOf(body),
         hasSubordinateIds: this.#records.hasCapability(body.host, 'subordinateIds'),
         sharesUsr: this.#records.hasCapability(body.host, 'sharedUsr'),
-        lacksMounts: !this.#records.hasCapability(body.host, 'thisRelease'),
+        runsPreviousRelease: !this.#records.hasCapability(body.host, 'thisRelease'),
         isUnjailed: this.#records.hasCapability(body.host, 'withoutJail')
       }
     const missingDrivers = this.#host.missingDrivers()

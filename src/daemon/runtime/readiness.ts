@@ -20,7 +20,7 @@ import type { Claims } from './claims.ts'
 import type { RunningViolins } from './running-violins.ts'
 import { sentenceOf } from '#core/base/diagnosis.ts'
 import { renewalNeeded } from '#core/spec/releases.ts'
-import { hasMounts, lacksMounts } from '#core/spec/volumes.ts'
+import { lackOfPreviousRelease } from '#core/spec/new-features.ts'
 import { isPreviousSlice } from '../peers/older-host.ts'
 import type { Binds } from '../files/binds.ts'
 
@@ -189,11 +189,12 @@ export class Readiness {
     return { ...part, entities: ready }
   }
 
-  /** The slice would start the machine without its mounts. */
+  /** The slice would ignore a part of the machine's settings. */
   #renewalProblem({ id, name }: ViolinView, entity: LocalPart['entities'][number]): string | null {
     const { host, slices } = this.#parts
-    if (!hasMounts(entity) || !isPreviousSlice(slices.get(id))) return null
-    return sentenceOf(renewalNeeded(name, host.identity.name, lacksMounts))
+    const lack = lackOfPreviousRelease(entity)
+    if (lack === null || !isPreviousSlice(slices.get(id))) return null
+    return sentenceOf(renewalNeeded(name, host.identity.name, lack))
   }
 
   #largeFilesProblem(violin: ViolinView, entity: LocalPart['entities'][number]): string | null {

@@ -28,6 +28,9 @@ import type { EntityStatus, SwitchStatus } from '#slice/status.ts'
 import { describeLost } from '../records/superseded-versions.ts'
 import { mapInTurns } from '../records/map-in-turns.ts'
 import type { HostStatus } from './statuses.ts'
+import { conditionOf } from '#core/layout/start-order.ts'
+import { verdictOf } from '#core/run/service-life.ts'
+import type { Condition } from '#core/spec/service-words.ts'
 
 /** Status by host; null: the host does not answer; absent: it has not answered yet. */
 export type StatusMap = ReadonlyMap<HostId, HostStatus | null>
@@ -260,8 +263,17 @@ export interface EntityState extends Pick<
 }
 
 /** Returns whether an entity runs, and has finished all changes. */
-export function isReady({ state, isChanging }: EntityState): boolean {
+export function isUp({ state, isChanging }: EntityState): boolean {
   return state === 'running' && !isChanging
+}
+
+/** As {@link isUp}, after the first success of its health check. */
+function isReady(current: EntityState): boolean {
+  return isUp(current) && current.program?.isPending !== true
+}
+
+export function meets(machine: SpecEntity, { state, program }: EntityState, condition: Condition): boolean {
+  return state === 'running' && verdictOf(machine, program, condition).kind === 'met'
 }
 
 /** Returns the state of one entity. If several hosts report it, prefers a running entity, then the highest claim. */
@@ -362,12 +374,14 @@ function reportedState(
   }
 }
 
-/** Returns the entities that do not run yet, of those for which an entity waits. */
-export function awaitedBy(violin: ViolinView, { waitsFor = [] }: SpecEntity, statuses: StatusMap): string[] {
-  return waitsFor.filter((name) => {
+/** Returns the entities for which an entity still waits. */
+export function awaitedBy(violin: ViolinView, entity: SpecEntity, statuses: StatusMap): string[] {
+  return (entity.waitsFor ?? []).filter((name) => {
     const other = findByName(violin.spec?.entities ?? [], name)
     if (other === undefined) return false
-    return other.stopped === true || entityState(violin, other, statuses).state !== 'running'
+    return (
+      other.stopped === true || !meets(other, entityState(violin, other, statuses), conditionOf(entity, name))
+    )
   })
 }
 

@@ -100,6 +100,11 @@ export function programError(violin: string, { name }: SpecEntity, reason: strin
   return new ViolinError('boot-failed', `${name} did not start: ${reason}`, remedy)
 }
 
+export function serviceError(violin: string, service: string, reason: string): ViolinError {
+  const remedy = `see \`violin logs ${violin}/${service}\`, correct the cause, and run \`violin up\` again`
+  return new ViolinError('boot-failed', `${service} ${reason}`, remedy)
+}
+
 /** Returns the error for an entity that a host refused or would refuse. */
 export function refusalError(
   host: string,

@@ -8,6 +8,8 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { lacksOverlays } from '#core/files/copies.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { awaitedConditions, commandVerdict, describeProgram } from '#core/run/service-life.ts'
+import { isService } from '#core/spec/service-words.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Progress, ViolinState } from '#api/results.ts'
 import { namesRunningScript } from '#core/status/reasons.ts'
@@ -18,13 +20,20 @@ import type { Records } from '../records/records.ts'
 import {
   type EntityState,
   entityState,
-  isReady,
+  isUp,
   lansWithoutUplink,
   stateOf,
   switchOf,
   type StatusMap
 } from './show.ts'
-import { bootError, programError, refusalError, sliceFailureOf, switchError } from './start-errors.ts'
+import {
+  bootError,
+  programError,
+  refusalError,
+  serviceError,
+  sliceFailureOf,
+  switchError
+} from './start-errors.ts'
 import type { Statuses } from './statuses.ts'
 import { hostsOf, type Violins } from './violins.ts'
 
@@ -45,7 +54,12 @@ export interface WaitingParts {
 /** The entities for which a start waits. */
 export type StartGoal =
   /** The whole VIOLIN with its vSwitches, except the entities on unavailable hosts. */
-  | { readonly kind: 'all'; readonly away: ReadonlyMap<string, string> }
+  | {
+      readonly kind: 'all'
+      readonly away: ReadonlyMap<string, string>
+      /** Gets whether a job or a starting service is within its own time limits. */
+      readonly onWork?: (isWorking: boolean) => void
+    }
   | { readonly kind: 'named'; readonly names: readonly string[] }
 
 /** What a start has reported so far. */
@@ -74,6 +88,7 @@ export class StateWaiter {
   ): AsyncGenerator<Progress, void, void> {
     let violin = awaitedPart(original, goal)
     const expected = inStartOrder(violin).map(({ name }) => name)
+    const awaited = awaitedConditions(violin.spec?.entities ?? [])
     const reported: Reported = { running: new Set(), failed: new Map() }
     const hosts = hostsOf(goal.kind === 'all' ? original : violin)
     const nameOf = (host: HostId): string => this.#parts.peers.nameOf(host)
@@ -84,21 +99,32 @@ export class StateWaiter {
       else if (continuesStart(now, original, goal)) violin = awaitedPart(now, goal)
       let running = 0
       let isStarting = false
+      let isWorking = false
       for (const name of expected) {
         const entity = findByName(violin.spec?.entities ?? [], name) as SpecEntity
         const current = entityState(violin, entity, statuses)
-        isStarting ||= current.state === 'booting'
-        const error = this.#lastingError(violin, entity, current, statuses, reported)
+        const verdict = isUp(current)
+          ? commandVerdict(entity, current.program, awaited.get(name) ?? new Set())
+          : null
+        const isReady = verdict?.kind === 'met'
+        isStarting ||= current.state === 'booting' || (verdict !== null && !isReady)
+        isWorking ||= verdict?.kind === 'working'
+        const error =
+          verdict?.kind === 'failed'
+            ? serviceError(violin.name, name, verdict.reason)
+            : this.#lastingError(violin, entity, current, statuses, reported)
         if (error !== null) {
           yield* notStarted(violin)
           throw error
         }
-        if (isReady(current)) running++
+        if (isReady) running++
         // Hosts answer in any order, which need not be the order of the starts.
         const { waitsFor = [] } = findByName(original.spec?.entities ?? [], name) as SpecEntity
         const isNext = waitsFor.every((one) => reported.running.has(one) || !expected.includes(one))
-        if (isNext || !isReady(current)) yield* this.#reportChange(name, current, reported)
+        yield* reportFailure(name, current, reported)
+        if (isNext && isReady) yield* this.#reportStart(entity, current, reported)
       }
+      if (goal.kind === 'all') goal.onWork?.(isWorking)
       if (goal.kind === 'named' && reported.running.size === expected.length) return
       const unswitched = running === expected.length ? switchError(violin, statuses, nameOf) : null
       if (unswitched !== null) throw unswitched
@@ -157,20 +183,20 @@ export class StateWaiter {
     return new ViolinError('boot-failed', message, `on ${where}: ${failure.remedy}`)
   }
 
-  *#reportChange(name: string, current: EntityState, { running, failed }: Reported): Generator<Progress> {
-    const { state, reason, bootMs, host, warnings } = current
-    if (state === 'failed') {
-      if (!failed.has(name)) yield { kind: 'warning', text: `${name} did not start: ${reason}` }
-      failed.set(name, false)
-    } else if (failed.has(name)) failed.set(name, true)
-    if (!isReady(current) || running.has(name)) return
+  *#reportStart(entity: SpecEntity, current: EntityState, { running }: Reported): Generator<Progress> {
+    const { name } = entity
+    const { bootMs, host, warnings, program } = current
+    if (running.has(name)) return
     running.add(name)
     const time = bootMs === null ? '' : ` (${(bootMs / 1000).toFixed(1)} s)`
-    yield {
-      kind: 'step',
-      text: `${name} runs on ${this.#parts.peers.nameOf(host as HostId)}${time}`,
-      running: name
+    const runs = `runs on ${this.#parts.peers.nameOf(host as HostId)}${time}`
+    const { text, isWarning } = (isService(entity) && describeProgram(program)) || {
+      text: runs,
+      isWarning: false
     }
+    yield isWarning
+      ? { kind: 'warning', text: `${name} ${text}` }
+      : { kind: 'step', text: `${name} ${text}`, running: name }
     for (const warning of warnings) yield { kind: 'warning', text: `${name}: ${warning}` }
   }
 
@@ -339,6 +365,17 @@ function continuesStart(
     : spec.entities.every(({ name }) => findByName(later.entities, name) !== undefined)
 }
 
+function* reportFailure(
+  name: string,
+  { state, reason }: EntityState,
+  { failed }: Reported
+): Generator<Progress> {
+  if (state === 'failed') {
+    if (!failed.has(name)) yield { kind: 'warning', text: `${name} did not start: ${reason}` }
+    failed.set(name, false)
+  } else if (failed.has(name)) failed.set(name, true)
+}
+
 function notStarted({ spec }: ViolinView): Progress[] {
   const names = waitingIn(spec).map(({ name }) => name)
   return names.length === 0
@@ -375,9 +412,15 @@ function describeMissing(
 }
 
 function startBlockers(violin: ViolinView, statuses: StatusMap): string[] {
+  const awaited = awaitedConditions(violin.spec?.entities ?? [])
   const waiting = (violin.spec === null ? [] : expectedEntities(violin.spec)).flatMap((entity) => {
-    const { state, reason, isChanging } = entityState(violin, entity, statuses)
-    if (state === 'running') return isChanging ? [{ name: entity.name, cause: 'changing' }] : []
+    const { state, reason, isChanging, program } = entityState(violin, entity, statuses)
+    if (state === 'running' && isChanging) return [{ name: entity.name, cause: 'changing' }]
+    if (state === 'running') {
+      const conditions = awaited.get(entity.name) ?? new Set()
+      if (commandVerdict(entity, program, conditions).kind === 'met') return []
+      return [{ name: entity.name, cause: conditions.has('completed') ? 'not finished' : 'not healthy yet' }]
+    }
     return [{ name: entity.name, cause: reason === '' ? state : `${state} (${reason})` }]
   })
   const notRunning = Array.from(

@@ -81,8 +81,8 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
   const api: Editing['api'] = {
     choosePorts: ({ name, ports }) => topologies.choosePorts(name, ports),
     plan: ({ topology, update }) => topologies.plan(topology, update),
-    apply: ({ topology, wait: waits, timeoutMs, update }) =>
-      trash.reporting(topology.name, topologies.apply(topology, waits, timeoutMs, update)),
+    apply: ({ topology, wait: waits, timeoutMs, ...options }) =>
+      trash.reporting(topology.name, topologies.apply(topology, waits, timeoutMs, options)),
     delete: (request) => {
       const { name, timeoutMs, trash: keeps } = request
       return volumes.withDeletion(request, trash.reporting(name, topologies.delete(name, timeoutMs), keeps))

@@ -12,6 +12,7 @@ import type { Records } from '../records/records.ts'
 import { findRunningHost } from './running-host.ts'
 import type { Violins } from '../status/violins.ts'
 import type { Sessions } from './sessions.ts'
+import { isService } from '#core/spec/service-words.ts'
 
 export type SessionParts = Parameters<typeof findRunningHost>[0] & {
   readonly host: Host
@@ -68,7 +69,14 @@ export async function session(
       `run it on ${peers.nameOf(runningHost)}, where ${request.entity} runs`
     )
   await peers.connect(runningHost)
-  return sessions.open(violin.id, runningHost, request)
+  return sessions.open(violin.id, runningHost, forMachine(request, entityNamed(violin, request.entity)))
+}
+
+/** A host of the previous release runs no services, and would reject the field. */
+function forMachine(request: SessionRequest | FreezeRequest, machine: SpecEntity): typeof request {
+  if (!('asService' in request) || isService(machine)) return request
+  const { asService: _, ...plain } = request
+  return plain
 }
 
 /** Captures traffic. Only owners and operators of the VIOLIN may do this, even on hosts of others. */

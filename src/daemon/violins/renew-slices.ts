@@ -9,7 +9,7 @@ import { oldestPeer } from '#core/spec/capabilities.ts'
 import { layeredFormat } from '#core/spec/image.ts'
 import { renewalNeeded } from '#core/spec/releases.ts'
 import type { Spec } from '#core/spec/spec.ts'
-import { hasMounts, lacksMounts } from '#core/spec/volumes.ts'
+import { lackOfPreviousRelease } from '#core/spec/new-features.ts'
 import type { SliceRenewals } from '../files/slice-renewals.ts'
 import type { Images } from '../images/images.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -32,7 +32,7 @@ export async function hostsToRenew(
   return [...statuses].flatMap(([host, status]) => (status?.needsRenewal === true ? host : []))
 }
 
-/** Describes a slice of the previous release that would get a machine with mounts, or whose image has layers; null: there is none. */
+/** Describes a slice of the previous release that would get a machine with new settings, or whose image has layers; null: there is none. */
 export async function findOutdatedSlice(
   { peers, images }: RenewalParts & { readonly images: Pick<Images, 'needsOf'> },
   { name, entities }: Spec,
@@ -42,7 +42,8 @@ export async function findOutdatedSlice(
     const { image, hosts } = entity
     const host = hosts[0] as HostId
     if (statuses.get(host)?.needsRenewal !== true) continue
-    if (hasMounts(entity)) return renewalNeeded(name, peers.nameOf(host), lacksMounts)
+    const lack = lackOfPreviousRelease(entity)
+    if (lack !== null) return renewalNeeded(name, peers.nameOf(host), lack)
     const needs = await images.needsOf([[image.name, image.hash]])
     if (needs.get(image.name)?.format !== layeredFormat) continue
     return renewalNeeded(name, peers.nameOf(host), `cannot run the newly imported image ${image.name}`)

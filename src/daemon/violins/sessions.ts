@@ -180,6 +180,7 @@ export class Sessions {
 /** Returns why the previous release cannot serve a request, in the words of the gate; null: it can. */
 function lackOfPreviousRelease(request: SliceSessionRequest | LogsRequest): string | null {
   if ('fault' in request) return 'accepts no faults from this release'
+  if ('user' in request) return 'runs commands only as root'
   return 'freeze' in request ? 'accepts no freezes from this release' : null
 }
 

@@ -1,6 +1,7 @@
 /** Plans and applies topologies, and deletes their VIOLINs. Stores the parts of a topology that no record has. */
 import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import type { Service } from '#api/contract.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -12,6 +13,8 @@ import type { ViolinView } from '#core/records/view.ts'
 import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
 import { replacesAll, startedBy } from '#core/plan/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
+import { withNextStart } from '#core/run/service-life.ts'
+import { type Condition, isService } from '#core/spec/service-words.ts'
 import type { Check } from '#core/spec/check.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
@@ -20,7 +23,8 @@ import { Table } from '#store/table.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
-import { entityState, type StatusMap } from '../status/show.ts'
+import { Deadline } from '../status/deadline.ts'
+import { entityState, meets, type StatusMap } from '../status/show.ts'
 import { refusalError, withRetry } from '../status/start-errors.ts'
 import type { StateWaiter } from '../status/state-waiter.ts'
 import { AppliedLabs } from './applied-labs.ts'
@@ -53,6 +57,8 @@ interface Parts extends PlannerParts, RenewalParts, HostParts<'store' | 'eventLo
   readonly waiting: StateWaiter
   readonly binds: Binds
 }
+
+type ApplyOptions = Pick<Parameters<Service['apply']>[0], 'update' | 'outlastsServices'>
 
 /** A plan with the results of its dry run. */
 interface Tried extends Planned, Forecast {
@@ -166,10 +172,11 @@ export class Topologies {
     requested: Topology,
     wait: boolean,
     timeoutMs: number,
-    update: boolean = false
+    { update = false, outlastsServices = false }: ApplyOptions = {}
   ): AsyncGenerator<Progress, void, void> {
     const startedAt = performance.now()
-    const deadline = AbortSignal.timeout(timeoutMs)
+    using limit = new Deadline(timeoutMs, outlastsServices)
+    const deadline = limit.signal
     const effect = await this.#effectOf(update, requested)
     const opened = await this.#parts.images.topologyFiles.open(requested)
     const { topology } = opened
@@ -180,13 +187,7 @@ export class Topologies {
     const plan = this.#formatPlan(topology, planned)
     await this.#checks.update(violin.id, topology.checks && JSON.stringify(topology.checks))
     yield { kind: 'plan', plan }
-    const unchanged =
-      planned.existing?.spec != null && isDeepEqual(withoutWaiting(planned.existing.spec), planned.spec)
-    const retries = unchanged && !isDeepEqual(withoutWaiting(violin.spec as Spec), planned.spec)
-    const change = planned.existing?.spec == null ? 'is created' : 'is changed'
-    const outcome = violin === planned.existing || retries ? 'is unchanged' : change
-    const text = `${topology.name} ${outcome}${retries ? '; failed machines are retried' : ''}`
-    yield { kind: 'step', text }
+    yield { kind: 'step', text: `${topology.name} ${outcomeOf(planned, violin)}` }
     const unable = withoutMulticast6(planned.spec)
     if (unable.length > 0)
       yield {
@@ -206,8 +207,9 @@ export class Topologies {
           : 'it gets this version when it is reachable again'
       yield { kind: 'warning', text: `${name} ${why}: ${later}` }
     }
+    const goal = { kind: 'all', away, onWork: (isWorking: boolean) => limit.setWorking(isWorking) } as const
     const untilRunning = (version = violin) =>
-      this.#parts.waiting.waitUntilRunning(version, { kind: 'all', away }, deadline, timeoutMs)
+      this.#parts.waiting.waitUntilRunning(version, goal, deadline, timeoutMs)
     const renewed = update ? await hostsToRenew(this.#parts, violin) : []
     if (renewed.length > 0) yield* renewSlices(this.#parts, violin, renewed, untilRunning(), deadline)
     if (wait) yield* untilRunning()
@@ -297,7 +299,7 @@ export class Topologies {
 
   /**
    * Returns the spec to sign. Failed entities get a new generation, so that they are retried, beginning with their first
-   * host. Entities with `after:` wait for those that do not run yet.
+   * host. Services that have ended start again. Entities with `after:` wait for those that do not run yet.
    */
   async #nextSpec(
     topology: Topology,
@@ -310,20 +312,26 @@ export class Topologies {
     const states = new Map(
       existing === null
         ? []
-        : spec.entities.map((entity) => [entity.name, entityState(existing, entity, statuses).state])
+        : spec.entities.map((entity) => [entity.name, entityState(existing, entity, statuses)])
     )
     const starting = new Set(startedBy(changes))
     const entities = spec.entities.map((entity): SpecEntity => {
-      const next = existing === null ? entity : withRetry(existing, entity, statuses)
-      if (next !== entity) starting.add(entity.name)
-      return next
+      if (existing === null) return entity
+      const retried = withRetry(existing, entity, statuses)
+      const hasEnded = isService(entity) && states.get(entity.name)?.program?.state === 'exited'
+      if (retried !== entity || hasEnded) starting.add(entity.name)
+      return starting.has(entity.name) ? withNextStart(retried) : retried
     })
-    const isRunning = (name: string): boolean => states.get(name) === 'running'
+    const isMet = (name: string, condition: Condition): boolean => {
+      const machine = findByName(entities, name)
+      const state = states.get(name)
+      return machine !== undefined && state !== undefined && meets(machine, state, condition)
+    }
     return withStartOrder({ ...spec, entities }, topology, {
       former: existing?.spec ?? null,
       starting,
       away,
-      isRunning
+      isMet
     })
   }
 
@@ -389,4 +397,17 @@ export class Topologies {
     const isOwn = (host: HostId): number => Number(hosts.includes(host))
     return others.toSorted((a, b) => isOwn(b) - isOwn(a)).slice(0, maxDeletionHolders)
   }
+}
+
+/** Returns what `apply` has done, after the name of the VIOLIN. */
+function outcomeOf({ existing, spec }: Planned, signed: ViolinView): string {
+  if (existing?.spec == null) return 'is created'
+  const isUnchanged = isDeepEqual(withoutWaiting(existing.spec), spec)
+  const { entities } = signed.spec as Spec
+  const differsIn = (field: 'generation' | 'starts'): boolean =>
+    isUnchanged &&
+    entities.some((entity) => entity[field] !== findByName(spec.entities, entity.name)?.[field])
+  if (differsIn('generation')) return 'is unchanged; failed machines are retried'
+  if (differsIn('starts')) return 'is unchanged; ended services start again'
+  return signed === existing ? 'is unchanged' : 'is changed'
 }

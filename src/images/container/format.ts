@@ -24,6 +24,7 @@ export interface HealthCheck {
   readonly Interval?: number | undefined
   readonly Timeout?: number | undefined
   readonly StartPeriod?: number | undefined
+  readonly StartInterval?: number | undefined
   readonly Retries?: number | undefined
 }
 
@@ -92,6 +93,7 @@ const healthCheck = z.object({
   Interval: nanoseconds,
   Timeout: nanoseconds,
   StartPeriod: nanoseconds,
+  StartInterval: nanoseconds,
   Retries: z.number().min(0).optional()
 })
 

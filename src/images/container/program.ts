@@ -2,7 +2,7 @@
  * The program of a container image, with the settings that `docker run` would give it. The manifest stores it, and
  * entities start it when they are up. Pure.
  */
-import { isShellVariable } from '#core/spec/programs.ts'
+import { type HealthSettings, isPassableName, isSignal } from '#core/spec/service-words.ts'
 import type { ContainerSettings } from '#core/spec/words.ts'
 import { readExtensibleMap, readInteger, readList, readOpenMap, readText } from '#core/base/cbor.ts'
 import type { HealthCheck, ImageConfig } from './format.ts'
@@ -31,6 +31,8 @@ export interface ImageProgram {
     readonly timeoutSeconds: number
     /** Time until a check must have succeeded. */
     readonly limitSeconds: number
+    /** For a service. Release 0.6.0 did not store these. */
+    readonly timings?: HealthSettings
   } | null
 }
 
@@ -63,7 +65,7 @@ export function programOf({ config }: ImageConfig): ImageProgram {
 /** Returns the program with the settings of an entity, as `docker run` replaces those of the image. */
 export function withSettings(
   program: ImageProgram,
-  { entrypoint, command, user, workdir = program.folder }: ContainerSettings = {}
+  { entrypoint, command, user, workdir = program.folder, service }: ContainerSettings = {}
 ): ImageProgram {
   const own = program.argv.slice(0, program.entrypointWords)
   const rest = entrypoint === undefined ? program.argv.slice(program.entrypointWords) : []
@@ -72,6 +74,7 @@ export function withSettings(
     argv: [...(entrypoint ?? own), ...(command ?? rest)],
     entrypointWords: (entrypoint ?? own).length,
     folder: workdir,
+    stopSignal: withoutRealTimeName(service?.stopSignal ?? program.stopSignal),
     user: user === undefined ? program.user : userOf(user)
   }
 }
@@ -100,16 +103,22 @@ function environmentOf(rows: readonly string[]): Record<string, string> {
   const env: Record<string, string> = {}
   for (const row of rows) {
     const [name = '', ...values] = row.split('=')
-    if (isShellVariable(name)) env[name] = values.join('=')
+    if (isPassableName(name)) env[name] = values.join('=')
   }
   const path = env['PATH']
   if (path !== undefined) env['PATH'] = [...new Set([...path.split(':'), ...commandFolders])].join(':')
   return env
 }
 
+/** Docker counts these signals as glibc does, and busybox as the kernel does. */
+function withoutRealTimeName(signal: string): string {
+  const [, end, offset = '0'] = /^RT(MIN|MAX)([-+]\d+)?$/.exec(signal) ?? []
+  return end === undefined ? signal : String((end === 'MIN' ? 34 : 64) + Number(offset))
+}
+
 function signalOf(text: string): string {
   const name = text.toUpperCase().replace(/^SIG/, '')
-  return /^([A-Z][A-Z0-9]*|\d+)$/.test(name) ? name : 'TERM'
+  return isSignal(name) ? name : 'TERM'
 }
 
 /** Docker's defaults are 30 s for the interval and for a check, and 3 attempts. */
@@ -118,16 +127,25 @@ function healthOf({
   Interval: interval = 0,
   Timeout: timeout = 0,
   StartPeriod: startPeriod = 0,
+  StartInterval: startInterval = 0,
   Retries: retries = 0
 }: HealthCheck): ImageProgram['health'] {
   const [kind, ...words] = test ?? []
   if (words.length === 0 || (kind !== 'CMD' && kind !== 'CMD-SHELL')) return null
   const seconds = (nanoseconds: number): number => (nanoseconds === 0 ? 30 : Math.ceil(nanoseconds / 1e9))
+  const inMs = (nanoseconds: number): string => `${Math.ceil(nanoseconds / 1e6)}ms`
   const limit = Math.ceil(startPeriod / 1e9) + seconds(interval) * (retries === 0 ? 3 : retries)
   return {
     argv: kind === 'CMD' ? words : ['/bin/sh', '-c', words.join(' ')],
     timeoutSeconds: Math.min(seconds(timeout), maxHealthSeconds),
-    limitSeconds: Math.min(limit, maxHealthSeconds)
+    limitSeconds: Math.min(limit, maxHealthSeconds),
+    timings: {
+      interval: inMs(interval),
+      timeout: inMs(timeout),
+      startPeriod: inMs(startPeriod),
+      startInterval: inMs(startInterval),
+      ...(retries > 0 && { retries })
+    }
   }
 }
 
@@ -156,11 +174,25 @@ export function parseProgram(json: string): ImageProgram {
 }
 
 function parseHealth(value: unknown): ImageProgram['health'] {
-  const { fields } = readExtensibleMap(value, 'health', ['argv', 'timeoutSeconds', 'limitSeconds'])
+  const { fields, unknown = {} } = readExtensibleMap(value, 'health', [
+    'argv',
+    'timeoutSeconds',
+    'limitSeconds'
+  ])
   return {
+    ...(unknown['timings'] !== undefined && { timings: parseTimings(unknown['timings']) }),
     argv: readTexts(fields.argv, 'argv of health'),
     timeoutSeconds: readInteger(fields.timeoutSeconds, 'timeoutSeconds', 0, maxHealthSeconds),
     limitSeconds: readInteger(fields.limitSeconds, 'limitSeconds', 0, maxHealthSeconds)
+  }
+}
+
+function parseTimings(value: unknown): HealthSettings {
+  const times = ['interval', 'timeout', 'startPeriod', 'startInterval'] as const
+  const { fields, unknown: { retries } = {} } = readExtensibleMap(value, 'timings', times)
+  return {
+    ...Object.fromEntries(times.map((key) => [key, readText(fields[key], key, 32)])),
+    ...(retries !== undefined && { retries: readInteger(retries, 'retries', 1, Number.MAX_SAFE_INTEGER) })
   }
 }
 

@@ -20,6 +20,7 @@ import { isImported } from '#core/spec/stored-files.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { hostUsrTools } from '#images/layout.ts'
 import { computedRouteChange, computedRoutesOf, type RouteChange } from './computed-routes.ts'
+import { isService } from '#core/spec/service-words.ts'
 
 /** File with the last change of FRR's configuration. */
 const changePath = '/run/frr/change.conf'
@@ -28,11 +29,12 @@ const replacedFrrFolder = '/var/lib/violin/replaced/etc/frr'
 
 /** PATH inside a machine. */
 export const guestPath = '/bin:/sbin:/usr/bin:/usr/sbin'
+const containerPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
 /** Returns the environment of all programs in a machine, with that of its image. */
 export function environmentOf(entity: SpecEntity, program: ImageProgram | null): Record<string, string> {
-  const PATH =
-    entity.usr === 'host' ? `/usr/local/sbin:/usr/local/bin:${guestPath}:${hostUsrTools}` : guestPath
+  const usual = isService(entity) ? containerPath : guestPath
+  const PATH = entity.usr === 'host' ? `/usr/local/sbin:/usr/local/bin:${guestPath}:${hostUsrTools}` : usual
   return { PATH, HOME: '/root', USER: 'root', TERM: 'xterm', ...program?.env, ...entity.env }
 }
 

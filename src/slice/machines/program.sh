@@ -1,26 +1,12 @@
 # Without an argument, starts the program of a machine and its watcher. With `stop`, stops it. `pause`, `kill` and `resume` are the
-# actions of `violin fault`. program-script.ts defines the functions `exec_program` and `select_user`.
+# actions of `violin fault`. program-script.ts defines the functions `exec_program` and `prepare`.
 #
 # The program inherits each variable that its image exports. The prefix `violin_` keeps this script from changing one.
 # shellcheck shell=dash
-: "${violin_tools:?}" "${violin_folder?}" "${violin_name:?}" "${violin_stop_signal:?}" "${violin_respawn:?}"
+: "${violin_tools:?}" "${violin_folder?}" "${violin_start?}" "${violin_end_file:?}" "${violin_stop_signal:?}" "${violin_respawn:?}"
 : "${violin_output:?}" "${violin_pid_file:?}" "${violin_state_file:?}" "${violin_phase_file:?}" "${violin_reports:?}"
 : "${violin_stable_seconds:?}" "${violin_max_pause_seconds:?}" "${violin_paused_file:?}" "${violin_killed_file:?}"
-: "${violin_stop_polls:?}" "${violin_poll_us:?}" "${violin_early_end_us:?}"
-
-# Prints the path of the program. Without a path, busybox would prefer its own commands to those of the image.
-find_program() (
-  set -f
-  IFS=:
-  case $violin_name in */*) ;; *)
-    for folder in $PATH; do
-      [ -f "${folder:-.}/$violin_name" ] && [ -x "${folder:-.}/$violin_name" ] || continue
-      echo "${folder:-.}/$violin_name"
-      exit
-    done
-  esac
-  echo "$violin_name"
-)
+: "${violin_stop_polls:?}" "${violin_grace_polls:?}" "${violin_poll_us:?}" "${violin_early_end_us:?}"
 
 # Overwrites the file in place, which also works on a full disk.
 report() {
@@ -126,7 +112,24 @@ starts_again() {
   esac
 }
 
+# A service that has ended stays so after a move or a reboot, until its owner starts it again.
+has_ended_before() {
+  [ -n "$violin_start" ] && [ -e "$violin_end_file" ] &&
+    read -r violin_ended_start violin_status violin_restarts <"$violin_end_file" &&
+    [ "$violin_ended_start" = "$violin_start" ]
+}
+
+store_end() {
+  [ -n "$violin_start" ] && "$violin_tools/mkdir" -p "${violin_end_file%/*}" &&
+    echo "$violin_start $violin_status $violin_restarts" >"$violin_end_file" &&
+    "$violin_tools/sync" "$violin_end_file"
+}
+
 watch_program() {
+  if has_ended_before; then
+    report exited
+    return
+  fi
   violin_status=-
   violin_restarts=0
   violin_pause=1
@@ -134,16 +137,18 @@ watch_program() {
     report running
     read_clock
     violin_began=$violin_now
-    # shellcheck disable=SC2086 # The option has two words, or none.
-    "$violin_tools/setsid" "$violin_tools/start-stop-daemon" -S -m -p "$violin_pid_file" $1 -x "$0" -- launch
+    "$violin_tools/setsid" "$violin_tools/start-stop-daemon" -S -m -p "$violin_pid_file" -x "$0" -- launch
     violin_status=$?
     if is_stopped; then return; fi
     read -r violin_id <"$violin_pid_file"
     : >"$violin_pid_file"
     [ ! -e "$violin_killed_file" ] || continue
+    # A container ends with all its processes.
+    [ -z "$violin_start" ] || id=$violin_id signal_all KILL
     read_clock
     [ $((violin_now - violin_began)) -lt "$violin_stable_seconds" ] || violin_pause=1
     if ! starts_again; then
+      store_end
       report exited
       return
     fi
@@ -164,13 +169,11 @@ case $1 in
     umask 022 && exec >>"$violin_output" 2>&1 </dev/null && cd "$violin_folder" || exit
     # Tini ends zombie processes only as the first process, or if this variable is set.
     export TINI_SUBREAPER=
-    violin_path=$(find_program)
-    [ -e "$violin_path" ] || { echo "$violin_name: not found"; exit 127; }
     ulimit -S -x "$(program_mark)"
-    exec_program "$violin_path"
+    exec_program
     ;;
   watch)
-    watch_program "$2"
+    watch_program
     exit
     ;;
   pause)
@@ -192,9 +195,11 @@ case $1 in
     read -r id <"$violin_pid_file" && kill -s "$violin_stop_signal" "$id" || exit 0
     [ ! -e "$violin_paused_file" ] || signal_all CONT
     tries=0
-    while [ -e "/proc/$id/exe" ] && [ $((tries += 1)) -le "$violin_stop_polls" ]; do
+    while [ -e "/proc/$id/exe" ] && [ $((tries += 1)) -le "$violin_grace_polls" ]; do
       "$violin_tools/usleep" "$violin_poll_us"
     done
+    # Otherwise a second call would wait again.
+    [ ! -e "/proc/$id/exe" ] || signal_all KILL
     exit 0
     ;;
 esac
@@ -207,12 +212,12 @@ umask 022
 "$violin_tools/mkdir" -p "$violin_folder" /run/violin
 # As in Docker, every user can listen on every port.
 echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
-select_user
+prepare
 : >"$violin_pid_file"
 : >"$violin_state_file"
 : >"$violin_phase_file"
 ! has_fault || "$violin_tools/rm" -f "$violin_paused_file" "$violin_killed_file"
-"$violin_tools/start-stop-daemon" -S -b -p "$violin_pid_file" -x "$0" -- watch "$VIOLIN_USER" || exit
+"$violin_tools/start-stop-daemon" -S -b -p "$violin_pid_file" -x "$0" -- watch || exit
 until read -r id <"$violin_pid_file" || has_ended; do "$violin_tools/usleep" 10000; done
 "$violin_tools/usleep" "$violin_early_end_us"
 # The slice reports this end, and a health check cannot succeed.

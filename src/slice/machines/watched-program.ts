@@ -9,7 +9,8 @@ const noProgram = programOf({ os: 'linux', architecture: '', rootfs: { diff_ids:
 export function watchedProgram({ container }: SpecEntity, ofImage: ImageProgram | null): ImageProgram | null {
   const program = ofImage ?? (container?.plainImage === true ? withSettings(noProgram, container) : null)
   if (program === null || program.argv.length === 0) return null
-  return container?.ready === undefined ? program : { ...program, health: null }
+  // The slice runs these checks (slice/checks.ts).
+  return (container?.ready ?? container?.service) === undefined ? program : { ...program, health: null }
 }
 
 /** Returns the folder in which `run:` and sessions begin; null: the usual one of the driver. */

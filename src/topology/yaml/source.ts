@@ -66,8 +66,8 @@ export class Source {
   /** The document as plain data; undefined: it has changed, or was not converted yet. */
   #ownValue: unknown
 
-  /** Parses YAML. Throws ViolinError `topology-invalid` with the place of the first mistake. */
-  constructor(yaml: string, file: string, limit?: EntryLimit) {
+  /** Parses YAML, which may have the further `tags`. Throws ViolinError `topology-invalid` with the place of the first mistake. */
+  constructor(yaml: string, file: string, limit?: EntryLimit, tags: readonly string[] = []) {
     this.#file = file
     this.#lines = new LineCounter()
     if (yaml.length > maxFileBytes) {
@@ -92,7 +92,9 @@ export class Source {
     }
     this.#document = parsed
     // YAML only warns about unknown tags and directives; here they are errors.
-    const error = this.#document.errors[0] ?? this.#document.warnings[0]
+    const error =
+      this.#document.errors[0] ??
+      this.#document.warnings.find(({ pos }) => !tags.includes(text.slice(...pos)))
     // Text copied from web pages may contain no-break spaces, which YAML treats as letters.
     const noBreakSpace = text.indexOf('\u00a0')
     if (error !== undefined && noBreakSpace >= 0)
@@ -207,11 +209,21 @@ export class Source {
 
   /** Returns whether a value is a scalar without quotes, which other readers of YAML can take for a number. */
   isUnquoted(path: Path): boolean {
-    const node = path.reduce((parent: unknown, step) => {
+    const node = this.#nodeAt(path)
+    return isScalar(node) && node.type === 'PLAIN'
+  }
+
+  /** Returns the tag of a value, such as `!reset`; undefined: it has none. */
+  tagOf(path: Path): string | undefined {
+    const node = this.#nodeAt(path)
+    return isNode(node) ? node.tag : undefined
+  }
+
+  #nodeAt(path: Path): unknown {
+    return path.reduce((parent: unknown, step) => {
       if (isMap(parent)) return this.#resolve(this.#find(parent, String(step))?.value)
       return isSeq(parent) ? this.#resolve(parent.items[Number(step)]) : undefined
     }, this.#document.contents)
-    return isScalar(node) && node.type === 'PLAIN'
   }
 
   /** Returns an error with the place of a value or its key. */

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { nullOn, ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { imageNameOf, parseReference } from '#core/spec/image-reference.ts'
+import { withImages } from '#importer/formats/compose/dockerfile.ts'
 import type { ImageBuild } from '#importer/formats/compose/image-build.ts'
 import { installRemedy } from '#process/programs.ts'
 import { reportLine } from '#terminal/print.ts'
@@ -103,7 +104,9 @@ async function buildImage(builder: Builder, build: ImageBuild, json: boolean): P
     `--iidfile=${idFile}`,
     ...(build.target === undefined ? [] : [`--target=${build.target}`]),
     // In the environment, an argument such as LD_PRELOAD would change the builder itself.
-    ...Object.entries(build.args).map(([name, value]) => `--build-arg=${name}=${value}`),
+    ...Object.entries(build.args).map(
+      ([name, value]) => `--build-arg=${name}=${build.bases?.get(value) ?? value}`
+    ),
     build.context
   ]
   const redact = redactorOf(build.args)
@@ -134,20 +137,22 @@ function fileOption({ name }: Builder, path: string): string {
     : `--file=${path}`
 }
 
-/** Returns the path of the Dockerfile, and writes an inline one to `folder`. Throws ViolinError if it must not be built. */
+/** Returns the path of the Dockerfile, and writes an inline or changed one to `folder`. Throws ViolinError if it must not be built. */
 async function prepareDockerfile(build: ImageBuild, folder: string): Promise<string> {
   const { service, context, inlineDockerfile, dockerfile = join(context, 'Dockerfile') } = build
   const remedy = `correct \`build:\` of ${service}`
   if (!existsSync(context)) throw new ViolinError('usage', `the build context ${context} is missing`, remedy)
-  const path = inlineDockerfile === undefined ? dockerfile : join(folder, 'Dockerfile')
-  if (inlineDockerfile !== undefined) await writeFile(path, inlineDockerfile)
-  const text = new TextDecoder().decode(readFileAt(path, remedy))
+  const written = inlineDockerfile ?? new TextDecoder().decode(readFileAt(dockerfile, remedy))
+  const text = withImages(written, build.bases ?? new Map())
   if (hostNetworkStep.test(text.replaceAll(lineContinuation, '')))
     throw new ViolinError(
       'refused',
       `the Dockerfile of ${service} has a step with the host's network`,
       'remove `--network=host`, or build the image yourself and replace `build:` with `image:`'
     )
+  if (inlineDockerfile === undefined && text === written) return dockerfile
+  const path = join(folder, 'Dockerfile')
+  await writeFile(path, text)
   return path
 }
 

@@ -1,27 +1,21 @@
 /** Finds a Compose file, and gives its reader the user's files and variables. */
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { ignoring, SeveralErrors } from '#core/base/errors.ts'
 import { composeNames, parseCompose, readProject } from '#importer/formats/compose/compose.ts'
 import { type Converted, type ConvertOptions, convertProject } from '#importer/formats/compose/convert.ts'
-import { mergeRemedy } from '#importer/formats/compose/keys.ts'
+import type { MainFile } from '#importer/formats/compose/files.ts'
 import type { Project } from '#importer/formats/compose/project.ts'
 import { ComposeReader, type Surroundings } from '#importer/formats/compose/reader.ts'
 import { checkTopology } from '#importer/formats/compose/topology-problems.ts'
 import type { FileAccess } from '#topology/files.ts'
-import type { Source } from '#topology/yaml/source.ts'
 import { readLocal } from '../../base/user-file.ts'
 import { UsedFiles } from '../used-files.ts'
 import { type BindUse, withMounts } from '#importer/formats/compose/binds.ts'
 
-export interface ComposeFile {
-  readonly compose: Source
-  /** Its name in messages. */
-  readonly file: string
+export interface ComposeFile extends MainFile {
   /** A real path. */
   readonly folder: string
-  /** `folder`: the user has named only that, so Compose would also read an override file. */
-  readonly origin: 'file' | 'folder' | 'text'
 }
 
 /** Files that keep an otherwise empty folder in Git. */
@@ -54,7 +48,7 @@ export class OpenProject {
     this.#file = file
     this.used = new UsedFiles(file.folder)
     if (file.origin !== 'text') this.used.addMain(file.file)
-    this.reader = new ComposeReader(file.compose, file.file, {
+    this.reader = new ComposeReader(file, {
       folder: file.folder,
       environment: process.env,
       variables,
@@ -64,10 +58,7 @@ export class OpenProject {
   }
 
   get project(): Project {
-    if (this.#project !== undefined) return this.#project
-    this.#checkOtherFiles()
-    this.#project = readProject(this.reader)
-    return this.#project
+    return (this.#project ??= readProject(this.reader))
   }
 
   /** Throws ViolinError with all problems of the file. With the `files` beside it, these include those of its topology. */
@@ -90,26 +81,6 @@ export class OpenProject {
       ...notes.map(({ file, line, text }) => `${file}:${line}: ${text}`),
       ...(names === '' ? [] : [`${this.#file.file} takes these variables from your environment: ${names}`])
     ]
-  }
-
-  #checkOtherFiles(): void {
-    const { file, folder, origin } = this.#file
-    if (origin === 'text') return
-    const stem = basename(file).replace(/\.ya?ml$/, '')
-    const overrides = [`${stem}.override.yaml`, `${stem}.override.yml`].filter((name) =>
-      existsSync(join(folder, name))
-    )
-    if (origin === 'file') {
-      for (const name of overrides) this.reader.note([], `${name} is not read; ${mergeRemedy}`)
-      return
-    }
-    const [other] = this.reader.variable('COMPOSE_FILE') ? ['the files in COMPOSE_FILE'] : overrides
-    if (other !== undefined)
-      this.reader.refuse(
-        [],
-        `Compose would also read ${other}`,
-        `name the one file to read, or ${mergeRemedy}`
-      )
   }
 
   #kindOf(path: string): ReturnType<Surroundings['kindOf']> {

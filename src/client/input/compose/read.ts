@@ -79,7 +79,7 @@ export async function readCompose(
   const parseOptionsOf = (converted: Converted): ParseOptions => ({
     ...withAddedFiles(beside, converted),
     file: file.file,
-    errorAt: (path, problem, remedy) => file.compose.errorAt(converted.originOf(path), problem, remedy, 'key')
+    errorAt: (path, problem, remedy) => open.reader.errorAt(converted.originOf(path), problem, remedy)
   })
   const { entities } = parseTopology(JSON.stringify(trial.content), parseOptionsOf(trial))
   // `x-violin:` can name further files.

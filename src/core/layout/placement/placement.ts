@@ -24,7 +24,8 @@ import { tinyImage } from '../../spec/image.ts'
 import { hostsPerEntity, lacksKeptCopies, type Spec, survivesHost, type Topology } from '../../spec/spec.ts'
 import type { SpecEntity, TopologyEntity } from '../../spec/spec.ts'
 import { oldestPeer } from '../../spec/capabilities.ts'
-import { hasMounts, lacksMounts, volumeGroups } from '../../spec/volumes.ts'
+import { lackOfPreviousRelease } from '../../spec/new-features.ts'
+import { volumeGroups } from '../../spec/volumes.ts'
 import { cableCosts } from './cable-costs.ts'
 import { type CostlyPair, type RoundTrip, shortenPaths } from './shorten-paths.ts'
 import { distancesBetween, type Located } from './distances.ts'
@@ -61,8 +62,7 @@ export interface PlacementHost extends Located, NamedHost {
   readonly hasSubordinateIds?: boolean
   /** It runs machines with `usr: host`; absent: it does not. */
   readonly sharesUsr?: boolean
-  /** It runs the previous release, which has no volumes. */
-  readonly lacksMounts?: boolean
+  readonly runsPreviousRelease?: boolean
   /** It runs machines without a jail; absent: it does not. */
   readonly isUnjailed?: boolean
   /** How it gets the jails that it lacks. Only the host itself knows that. */
@@ -425,10 +425,9 @@ function lackOf(host: PlacementHost, entity: EntitySize): { text: string; comman
   if (need !== null) return { text: `lacks the jail that ${need} needs`, command: 'violin doctor' }
   if (users === true && host.hasSubordinateIds !== true)
     return { text: 'has no ids for `users:`', command: 'violin doctor' }
-  if (host.lacksMounts === true && hasMounts(entity))
-    return { text: `runs release ${oldestPeer}, which ${lacksMounts}`, command: 'violin upgrade --check' }
-  if (host.lacksMounts === true && survivesHost(entity))
-    return { text: `runs release ${oldestPeer}, which ${lacksKeptCopies}`, command: 'violin upgrade --check' }
+  const lack = lackOfPreviousRelease(entity) ?? (survivesHost(entity) ? lacksKeptCopies : null)
+  if (host.runsPreviousRelease === true && lack !== null)
+    return { text: `runs release ${oldestPeer}, which ${lack}`, command: 'violin upgrade --check' }
   if (usr === 'host' && host.sharesUsr !== true)
     return { text: 'does not share its /usr', command: 'violin settings set shareUsr true' }
   return null

@@ -81,6 +81,7 @@ const laterFields = [
   'volumes',
   'binds',
   'rollback',
+  'starts',
   'fileSets',
   'hasArchives',
   'computesRoutes',
@@ -108,6 +109,7 @@ export function entityToWire(
     ...(entity.volumes === undefined ? {} : { volumes: entity.volumes.map(volumeToWire) }),
     ...(entity.binds === undefined ? {} : { binds: entity.binds }),
     ...(entity.rollback === undefined ? {} : { rollback: entity.rollback }),
+    ...(entity.starts === undefined ? {} : { starts: entity.starts }),
     ...(entity.fileSets === undefined ? {} : { fileSets: entity.fileSets.map((set) => unhex(set)) }),
     ...(entity.hasArchives === undefined ? {} : { hasArchives: true }),
     ...(entity.computesRoutes === undefined ? {} : { computesRoutes: true }),
@@ -156,6 +158,9 @@ function keptNamesFromWire(value: unknown): string[] {
   return readList(value, 'keptAs', 1, specLimits.formerNames).map((name) => readText(name, 'keptAs', 256))
 }
 
+const readCount = (value: unknown, name: string): number | undefined =>
+  readOptional(value, (count) => readInteger(count, name, 1, Number.MAX_SAFE_INTEGER))
+
 /** Decodes an entity. Throws {@link MalformedDataError}. */
 export function entityFromWire(
   value: unknown,
@@ -197,9 +202,7 @@ export function entityFromWire(
       hosts: readHostIndexes(wire.hosts, hosts, 1, specLimits.hostsPerEntity),
       pinned: readBoolean(wire.pinned, 'pinned'),
       restart: readOneOf(wire.restart, 'restart', restartPolicies),
-      keptSince: readOptional(keptSince, (version) =>
-        readInteger(version, 'keptSince', 1, Number.MAX_SAFE_INTEGER)
-      ),
+      keptSince: readCount(keptSince, 'keptSince'),
       keptOn: readOptional(keptOn, (list) => readHostIndexes(list, hosts, 1, 1)[0]),
       keptAs: readOptional(wire.keptAs ?? null, keptNamesFromWire),
       keptUntilChange: readBoolean(wire.keptUntilChange ?? false, 'keptUntilChange') || undefined,
@@ -209,6 +212,7 @@ export function entityFromWire(
       stopped: stopped || undefined,
       waitsFor: stopped ? awaited?.split(' ') : undefined,
       generation: readInteger(wire.generation, 'generation', 0, specLimits.generation),
+      starts: readCount(wire.starts ?? null, 'starts'),
       container: readOptional(
         container,
         (map) => readMapWithWords(map, 'container', containerWords, []).values

@@ -142,6 +142,10 @@ export const problemCodes = {
     severity: 'error',
     meaning: 'The program of a machine has restarted three times, and has not run for a minute since.'
   },
+  'program-unhealthy': {
+    severity: 'error',
+    meaning: 'The health check of a service has failed as often in a row as its `retries:` permit.'
+  },
   'program-restarted': {
     severity: 'warning',
     meaning: 'The program of a machine has restarted, and has not run for a minute since.'

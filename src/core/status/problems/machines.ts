@@ -12,12 +12,13 @@ export function machineProblems({ violins }: Facts): Problem[] {
 }
 
 interface Finding {
-  readonly code: 'program-failed' | 'program-looping' | 'program-restarted'
+  readonly code: 'program-failed' | 'program-looping' | 'program-restarted' | 'program-unhealthy'
   /** Follows the name of the program. */
   readonly text: string
 }
 
-function findingOf({ state, exitStatus, restarts, recentRestarts = 0 }: ProgramStatus): Finding | null {
+function findingOf(program: ProgramStatus): Finding | null {
+  const { state, exitStatus, restarts, recentRestarts = 0, health, checkOutput } = program
   if (isProgramFault(state)) return null
   const ended = `ended with status ${exitStatus}`
   if (state === 'exited') return exitStatus === 0 ? null : { code: 'program-failed', text: ended }
@@ -26,6 +27,8 @@ function findingOf({ state, exitStatus, restarts, recentRestarts = 0 }: ProgramS
     return { code: 'program-looping', text }
   }
   if (state === 'restarting') return { code: 'program-restarted', text: `${ended}, and restarts` }
+  if (health === 'unhealthy')
+    return { code: 'program-unhealthy', text: `is unhealthy${checkOutput ? ` (${checkOutput})` : ''}` }
   return recentRestarts === 0 ? null : { code: 'program-restarted', text: `${ended}, and was restarted` }
 }
 

@@ -2,8 +2,9 @@
 import { posix } from 'node:path'
 import { toValidName } from '#core/base/name.ts'
 import { closestMatch } from '#core/base/suggest.ts'
-import { Source } from '#topology/yaml/source.ts'
+import type { Source } from '#topology/yaml/source.ts'
 import { readExtension } from './extension.ts'
+import { parseComposeYaml } from './files.ts'
 import { fileKeys } from './keys.ts'
 import { readNetworks } from './networks.ts'
 import type { Project, Service } from './project.ts'
@@ -27,7 +28,7 @@ export function parseCompose(text: string, file: string): Source | null {
   const mayHaveServices =
     /^["']?services["']?\s*:/m.test(text) || (/^\s*\{/.test(text) && text.includes('services'))
   if (!hasUsualName && !mayHaveServices) return null
-  const source = new Source(text, file)
+  const source = parseComposeYaml(text, file)
   const keys = Object.keys(source.value() ?? {})
   const isCompose =
     (hasUsualName || keys.includes('services')) && !keys.some((key) => topologyKeys.includes(key))
@@ -55,14 +56,14 @@ export function readProject(reader: ComposeReader): Project {
     const profiles = reader.texts(['services', service, 'profiles'])
     if (profiles.length === 0 || chosen.includes('*') || profiles.some((one) => chosen.includes(one)))
       return true
-    reader.note(['services', service], `${service} is off; COMPOSE_PROFILES=${profiles[0]} turns it on`)
+    reader.note(['services', service], `${service} is off; --profile ${profiles[0]} turns it on`)
     return false
   })
-  if (active.length === 0 && !reader.has(['include']))
+  if (active.length === 0 && reader.problems.length === 0)
     reader.refuse(
       ['services'],
       'no service is on',
-      all.length === 0 ? 'add one under `services:`' : 'choose a profile with COMPOSE_PROFILES'
+      all.length === 0 ? 'add one under `services:`' : 'choose a profile with --profile'
     )
   const services = active.map((service) => readService(reader, service))
   const networks = readNetworks(reader)
@@ -79,8 +80,7 @@ function checkReferences(
   for (const { service, isRequired, path } of dependencies) {
     if (active.includes(service) || (!isRequired && all.includes(service))) continue
     const similar = closestMatch(service, active)
-    if (all.includes(service))
-      reader.refuse(path, `${service} is off`, 'choose its profile with COMPOSE_PROFILES')
+    if (all.includes(service)) reader.refuse(path, `${service} is off`, 'choose its profile with --profile')
     else
       reader.refuse(
         path,

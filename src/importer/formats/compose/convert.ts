@@ -1,12 +1,15 @@
 /** Converts a Compose project to the content of a topology file. */
+import { findByName } from '#core/base/find-by-name.ts'
 import { referenceRemedy } from '#core/spec/image-reference.ts'
 import { specLimits } from '#core/spec/limits.ts'
-import { programStatePath } from '#core/routing/config-paths.ts'
+import { isVariableName } from '#core/spec/programs.ts'
+import type { Condition, ServiceSettings } from '#core/spec/service-words.ts'
 import type { Written } from '#core/spec/word-types.ts'
 import type { ContainerSettings } from '#core/spec/words.ts'
 import type { FileEntity, FileNic, TopologyFile } from '#topology/schema.ts'
 import type { Path } from '#topology/yaml/source.ts'
 import { imageReference } from '../../container.ts'
+import { Builds } from './builds.ts'
 import { contentOf, type Copied, Derived, type Draft, originOf, type Parts, withoutUnset } from './draft.ts'
 import { extensionKey } from './extension.ts'
 import type { ImageBuild } from './image-build.ts'
@@ -20,7 +23,6 @@ import { type FileVolume, Storage, type StoragePlaces, type StorageWords } from 
 /** Memory of a virtual machine whose service has no limit, and what its kernel needs beside a limit. */
 const serviceMemoryMiB = 512
 const kernelMemoryMiB = 64
-const hasCompleted = `read state status _ <${programStatePath} && [ "$state $status" = "exited 0" ]`
 
 export interface ConvertOptions extends Pick<StoragePlaces, 'base' | 'filesFolder'>, PlacingOptions {}
 
@@ -43,6 +45,7 @@ interface Machine
   readonly readonly?: readonly string[]
   readonly after?: readonly string[]
   readonly alias?: readonly string[]
+  readonly dependsOn?: Readonly<Record<string, Condition>>
 }
 
 /** The reader gets the problems of the conversion. */
@@ -57,6 +60,7 @@ class Conversion {
   readonly #names: Names
   readonly #aliases: ReadonlyMap<Service, readonly string[]>
   readonly #storage: Storage
+  readonly #builds: Builds
   readonly #anyPorts = new Set<string>()
   /** The service that has each published port. */
   readonly #published: { readonly port: Port; readonly service: string }[] = []
@@ -67,12 +71,13 @@ class Conversion {
     this.#placing = new Placing(project, options)
     const machines = project.services.reduce((sum, { replicas }) => sum + replicas, 0)
     if (machines > specLimits.entities)
-      throw reader.source.errorAt(
+      throw reader.errorAt(
         ['services'],
         `its ${machines} machines exceed the limit of ${specLimits.entities}`,
         'use fewer replicas'
       )
     this.#names = chooseNames(project)
+    this.#builds = new Builds(project, this.#names)
     this.#aliases = readAliases(reader, project)
     const running = project.services.filter(({ replicas }) => replicas > 0)
     this.#storage = new Storage(reader, running, {
@@ -91,15 +96,10 @@ class Conversion {
     const hosts = this.#withEntries(Object.fromEntries(machines), extension.hosts)
     const lans = this.#withEntries(lansOf(this.#project, this.#names), extension.lans)
     const draft: Parts<TopologyFile> = { ...extension, name, lans, hosts }
-    const builds = services.flatMap((service) =>
-      service.build === undefined || service.replicas === 0 || service.extension.image !== undefined
-        ? []
-        : { ...service.build, image: this.#builtImage(service) }
-    )
     return {
       content: contentOf(draft) as Written<TopologyFile>,
       storage: this.#storage,
-      builds,
+      builds: this.#builds.all(),
       anyPorts: this.#anyPorts,
       originOf: (path) => originOf(draft, path) ?? [extensionKey, ...path]
     }
@@ -145,7 +145,8 @@ class Conversion {
       workdir: from('working_dir', service.workdir),
       hostname: from('hostname', service.hostname),
       respawn: service.respawn,
-      ready: from('healthcheck', this.#readyOf(service)),
+      service: new Derived(path, this.#settingsOf(service)),
+      dependsOn: from('depends_on', this.#conditionsOf(service)),
       // A file such as /etc/dnsmasq.conf is for the image's own program.
       services: 'none',
       nics: service.attachments.map((attachment) => this.#nicOf(attachment, link)),
@@ -170,7 +171,7 @@ class Conversion {
       files: new Derived(words.files?.path ?? path, { ...files, ...words.files?.entries }),
       shared: new Derived(words.shared?.path ?? path, { ...shared, ...words.shared?.entries })
     }
-    return new Derived(path, withoutUnset(machine, ['entrypoint', 'command']))
+    return new Derived(path, withoutUnset(machine, ['entrypoint', 'command', 'service']))
   }
 
   #nicOf({ network, ip, ipv6, path }: Attachment, link: Copied | undefined): Draft<FileNic> {
@@ -188,7 +189,7 @@ class Conversion {
   #environmentOf(service: Service, machine: string): Record<string, string | Copied> {
     const env = {
       HOSTNAME: service.hostname ?? machine,
-      ...Object.fromEntries(service.environment),
+      ...Object.fromEntries([...service.environment].filter(([name]) => isVariableName(name))),
       ...service.extension.env?.entries
     }
     if (Object.keys(env).length > specLimits.env)
@@ -211,26 +212,13 @@ class Conversion {
     return keeps
   }
 
-  /** A built image never has the name that the file chooses, which could be that of another project's image. */
-  #builtImage({ name }: Service): string {
-    return `${this.#project.name.replace(/-+$/, '')}-${this.#machinesOf(name)[0]?.replace(/-+$/, '')}:latest`
-  }
-
   #imageOf(service: Service): string | undefined {
     const { image, path, extension, name } = service
-    const builder = [service, ...this.#project.services].find(
-      (one) =>
-        one.build !== undefined &&
-        one.replicas > 0 &&
-        (one === service || (image !== undefined && one.image === image))
-    )
-    if (builder !== undefined) return this.#builtImage(builder)
+    const built = this.#builds.imageOf(service)
+    if (built !== undefined) return built
     if (image === undefined) {
       // A key with a mistake has its own problem.
-      if (
-        extension.image === undefined &&
-        !['image', 'extends'].some((key) => this.#reader.has([...path, key]))
-      )
+      if (extension.image === undefined && !this.#reader.has([...path, 'image']))
         this.#reader.refuse(path, `${name} has neither \`image:\` nor \`build:\``, 'add one')
       return undefined
     }
@@ -244,33 +232,32 @@ class Conversion {
     return reference ?? undefined
   }
 
-  #readyOf(service: Service): string | undefined {
-    const { name, healthCheck, respawn, path } = service
-    const waiting = this.#project.services
-      .flatMap(({ dependencies }) => dependencies)
-      .filter((one) => one.service === name)
-    const conditions = new Set(waiting.map(({ condition }) => condition))
-    if (conditions.has('service_completed_successfully')) {
-      if (respawn === 'always')
+  #settingsOf({ settings, environment, path }: Service): Parts<ServiceSettings> {
+    const rows = [...environment].flatMap(([name, value]) => (isVariableName(name) ? [] : `${name}=${value}`))
+    return rows.length === 0 ? settings : { ...settings, env: new Derived([...path, 'environment'], rows) }
+  }
+
+  /** A link to a service must not weaken the condition of `depends_on:`, which comes first. */
+  #conditionsOf({ dependencies }: Service): Record<string, Condition> {
+    for (const { service, condition } of dependencies) {
+      const job = condition === 'completed' ? findByName(this.#project.services, service) : undefined
+      if (job?.respawn === 'always')
         this.#reader.refuse(
-          [...path, 'restart'],
-          `${name} always restarts, but others wait for its end`,
+          [...job.path, 'restart'],
+          `${service} always restarts, but others wait for its end`,
           'write `restart: on-failure`'
         )
-      return hasCompleted
     }
-    if (healthCheck === null || conditions.size === 0 || conditions.has('service_healthy'))
-      return healthCheck ?? undefined
-    // The check may need the services that wait, as that of a cluster does.
-    this.#reader.note(
-      [...path, 'healthcheck'],
-      '`up` does not wait for the check of a service if others wait only for its start'
+    const entries = dependencies.flatMap(({ service, condition }) =>
+      this.#machinesOf(service).map((machine) => [machine, condition] as const)
     )
-    return 'true'
+    return Object.fromEntries(entries.toReversed())
   }
 
   /** Returns a port in the form of a machine's `ports:`; none: it cannot be published. */
-  #publish(port: Port, service: Service, machine: string): string[] {
+  #publish(wanted: Port, service: Service, machine: string): string[] {
+    const isFree = (one: Port): boolean => !this.#published.some((other) => isSamePort(other.port, one))
+    const port = wanted.choices?.map((published) => ({ ...wanted, published })).find(isFree) ?? wanted
     const { address, protocol, target, path } = port
     const host =
       address === undefined || address === '0.0.0.0'

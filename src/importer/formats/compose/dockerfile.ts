@@ -37,6 +37,19 @@ const quoting = /["'\\`]/g
 const words = /(?:"(?:[^"\\]|\\.)*"|'[^']*'|\\.|\S)+/g
 const firstVariable = /\$(?:(\w+)|\{(\w+)(?::?([-+?])((?:[^{}]|\{[^{}]*\})*))?\})/
 
+/** The image of `FROM`, of `--from=`, and the default of `ARG`, which can name one. */
+const imageWord =
+  /(?<=^[ \t]*(?:FROM[ \t]+(?:--\S+[ \t]+)*|ARG[ \t]+\w+=["']?)|[-,]from=)[\w./:-]+(?=[\s,"']|$)/gim
+
+export function imagesOfDockerfile(dockerfile: string): string[] {
+  return dockerfile.match(imageWord) ?? []
+}
+
+/** `names` has the new name of each replaced image. */
+export function withImages(dockerfile: string, names: ReadonlyMap<string, string>): string {
+  return dockerfile.replaceAll(imageWord, (word) => names.get(word) ?? word)
+}
+
 /** Returns the files. A null stands for a path that cannot be known before the build. */
 export function filesOfDockerfile(
   dockerfile: string,

@@ -12,6 +12,8 @@ export interface ImageBuild {
   readonly inlineDockerfile?: string
   /** The stage to build; absent: the last one. */
   readonly target?: string
+  /** The images of other services that it begins with: each name in the Dockerfile, with the `image` of its build. */
+  readonly bases?: ReadonlyMap<string, string>
   /** Values can be secrets, so no message contains them. */
   readonly args: Readonly<Record<string, string>>
 }

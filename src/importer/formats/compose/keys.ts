@@ -3,8 +3,6 @@ import type { Unsupported } from './reader.ts'
 
 type Keys = Readonly<Record<string, Unsupported>>
 
-export const mergeRemedy = 'let Compose merge the files: docker compose config | violin up -'
-
 function all(keys: string, meaning: Unsupported): Keys {
   return Object.fromEntries(keys.split(' ').map((key) => [key, meaning]))
 }
@@ -13,37 +11,33 @@ const needsHost: Unsupported = {
   problem: 'needs access to the host, from which machines are isolated',
   remedy: 'remove it, or give the service a profile to leave it out'
 }
-const merges: Unsupported = { problem: 'is not supported', remedy: mergeRemedy }
 const unsupported: Unsupported = { problem: 'is not supported', remedy: 'remove it' }
 const noLimit: Unsupported = { note: 'only the memory of a service is limited' }
 
-export const fileKeys: Keys = { version: null, include: merges, models: unsupported }
+export const fileKeys: Keys = { version: null, models: unsupported }
 
 export const serviceKeys: Keys = {
-  // Root has all capabilities in its machine, and a machine reaps its processes.
-  ...all('expose labels label_file annotations attach develop init cap_add', null),
+  // A machine reaps its processes.
+  ...all('expose labels label_file annotations attach init', null),
+  develop: { note: 'bind the folder, or run `violin up` after an edit' },
   ...all('stdin_open tty', { note: 'a program has no terminal; use `violin exec`' }),
-  ...all('cap_drop security_opt group_add userns_mode cgroup', {
-    note: 'the machine isolates the service, and root has all rights in it'
+  ...all('security_opt userns_mode cgroup', {
+    note: 'the machine isolates the service'
   }),
   ...all(
     'cpus cpuset cpu_count cpu_percent cpu_period cpu_quota cpu_shares cpu_rt_period cpu_rt_runtime',
     noLimit
   ),
-  ...all('pids_limit blkio_config storage_opt cgroup_parent shm_size ulimits', noLimit),
+  ...all('pids_limit blkio_config storage_opt cgroup_parent shm_size', noLimit),
   ...all('mem_reservation mem_swappiness memswap_limit oom_kill_disable oom_score_adj', noLimit),
   ...all('dns dns_opt dns_search domainname', { note: 'services find each other in /etc/hosts' }),
   logging: { note: '`violin logs` prints the output' },
   mac_address: { note: 'VIOLIN chooses MAC addresses' },
   platform: { note: 'images have the architecture of this host' },
   pull_policy: { note: '`up` downloads only the images that this host lacks' },
-  stop_grace_period: { note: 'a program has 10 s to end' },
-  stop_signal: { note: 'the program gets the signal that its image names' },
-  sysctls: { note: 'call `sysctl` in `run:` under `x-violin:`' },
   ...all('privileged devices device_cgroup_rules gpus pid ipc uts use_api_socket external_links', needsHost),
   ...all('runtime isolation credential_spec provider models post_start pre_stop', unsupported),
-  volumes_from: { problem: 'is not supported', remedy: 'name the volumes in each service' },
-  extends: merges
+  volumes_from: { problem: 'is not supported', remedy: 'name the volumes in each service' }
 }
 
 /** Compose itself applies these only in a swarm. */
@@ -68,9 +62,6 @@ export const buildKeys: Keys = {
     remedy: 'build the image yourself, and replace `build:` by `image:`'
   })
 }
-
-/** `ready:` repeats its check without a pause, for up to two minutes. */
-export const healthKeys: Keys = all('interval timeout retries start_interval start_period', null)
 
 export const networkKeys: Keys = {
   ...all('name labels internal attachable enable_ipv4', null),

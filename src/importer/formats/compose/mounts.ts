@@ -40,7 +40,8 @@ function readVolume(reader: ComposeReader, path: Path): Mount | null {
   const { type, source, isWritable } = written
   if (type === 'tmpfs')
     return readTmpfs(reader, written.target, readTmpfsOptions(reader, path, isWritable), path)
-  if (type === 'bind' && liveFolders.test(reader.resolve(source)) && !isInProject(reader, source))
+  const resolved = reader.resolve(source, path)
+  if (type === 'bind' && liveFolders.test(resolved) && !isInProject(reader, resolved))
     return refuseLive(reader, source, path)
   const target = checkTarget(reader, written.target, path)
   if (target === null) return null
@@ -64,7 +65,7 @@ function readVolume(reader: ComposeReader, path: Path): Mount | null {
 }
 
 function isInProject(reader: ComposeReader, source: string): boolean {
-  return `${reader.resolve(source)}/`.startsWith(`${reader.surroundings.folder}/`)
+  return `${source}/`.startsWith(`${reader.surroundings.folder}/`)
 }
 
 function readShortForm(text: string | undefined): Written | null {
@@ -96,7 +97,7 @@ function readBind(
   reader: ComposeReader,
   { source: local, target, isWritable, path }: Omit<Written, 'type'> & { readonly path: Path }
 ): Mount | null {
-  const source = reader.resolve(local)
+  const source = reader.resolve(local, path)
   const kind = reader.surroundings.kindOf(source)
   if (kind === 'special') return refuseLive(reader, local, path)
   if (kind === 'file') return { kind, source, target, isWritable, path }
@@ -194,7 +195,8 @@ function readGrant(reader: ComposeReader, section: 'secrets' | 'configs', path: 
   if (section === 'secrets') reader.note(path, 'every host of the VIOLIN can read a secret')
   const file = reader.text([...declared, 'file'])
   const variable = reader.text([...declared, 'environment'])
-  const content = variable === undefined ? reader.text([...declared, 'content']) : reader.variable(variable)
+  const content =
+    variable === undefined ? reader.text([...declared, 'content']) : reader.variableAt(variable, declared)
   if (target === null) return null
   const permissions = isLong ? readPermissions(reader, path) : {}
   if (content !== undefined)
@@ -214,7 +216,7 @@ function readGrant(reader: ComposeReader, section: 'secrets' | 'configs', path: 
       'set it in .env or in your environment'
     )
   if (file === undefined) return null
-  const source = reader.resolve(file)
+  const source = reader.resolve(file, [...declared, 'file'])
   if (reader.surroundings.kindOf(source) === 'file')
     return { kind: 'file', source, target, isWritable: false, permissions, path }
   reader.refuse([...declared, 'file'], `${file} is not a file`, 'create it')

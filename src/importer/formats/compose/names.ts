@@ -8,6 +8,8 @@ import type { ComposeReader } from './reader.ts'
 export interface Names {
   /** The machines of each service. The first one keeps its name, and so its files, when the number of replicas changes. */
   readonly machines: ReadonlyMap<string, readonly string[]>
+  /** The name of its first machine, also for a service without replicas. */
+  readonly firsts: ReadonlyMap<string, string>
   readonly lans: ReadonlyMap<string, string>
 }
 
@@ -30,7 +32,11 @@ export function chooseNames({ services, networks }: Project): Names {
     const valid = toValidName(name, maxNameLength - '-net'.length) || 'net'
     return [name, take(used.has(valid) ? `${valid}-net` : valid)]
   })
-  return { machines: new Map(machines), lans: new Map(lans) }
+  return {
+    machines: new Map(machines),
+    firsts: new Map(firsts.map(({ service, first }) => [service.name, first])),
+    lans: new Map(lans)
+  }
 }
 
 interface Alias {
@@ -43,11 +49,7 @@ interface Alias {
 
 /** Returns all names of each service. In a VIOLIN, a name is the same on all vLANs. */
 export function readAliases(reader: ComposeReader, { services }: Project): Map<Service, string[]> {
-  const aliases = services.flatMap((service) => [
-    ...ownAliases(service),
-    ...linkAliases(service, services),
-    ...hostAliases(reader, service, services)
-  ])
+  const aliases = services.flatMap((service) => [...ownAliases(service), ...linkAliases(service, services)])
   for (const [name, group] of Map.groupBy(aliases, (alias) => alias.name)) {
     const [first] = group as [Alias]
     const other = group.find(
@@ -97,24 +99,5 @@ function linkAliases({ name, dependencies }: Service, services: readonly Service
     return alias === undefined || service === undefined
       ? []
       : { name: alias, service, networks: [`in ${name}`], path }
-  })
-}
-
-/** Only the fixed addresses of services are reachable. */
-function hostAliases(
-  reader: ComposeReader,
-  { name: owner, hosts }: Service,
-  services: readonly Service[]
-): Alias[] {
-  return hosts.flatMap(({ name, address, path }) => {
-    const service = services.find(({ attachments }) =>
-      attachments.some(({ ip, ipv6 }) => address === ip || address === ipv6)
-    )
-    if (service !== undefined) return { name, service, networks: [`in ${owner}`], path }
-    reader.note(
-      path,
-      `the name ${name} is ignored: \`extra_hosts:\` can name only the fixed addresses of services`
-    )
-    return []
   })
 }

@@ -51,7 +51,7 @@ export function readAttachments(reader: ComposeReader, service: Path): Attachmen
   })
   const mode = reader.text([...service, 'network_mode']) ?? ''
   if (mode === 'none') return []
-  if (mode !== '' && mode !== 'bridge')
+  if (!['', 'bridge', 'default'].includes(mode))
     reader.refuse(
       [...service, 'network_mode'],
       `\`network_mode: ${mode}\` is not supported, because each machine has a network stack of its own`,

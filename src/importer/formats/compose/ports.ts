@@ -73,6 +73,7 @@ function expand(written: Written, path: Path): Port[] | null {
   return targets.map((target, index) => ({
     address,
     published: published[index] ?? null,
+    ...(targets.length === 1 && published.length > 1 && { choices: published }),
     target,
     protocol,
     path

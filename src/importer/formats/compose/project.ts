@@ -1,8 +1,9 @@
 /** What a Compose file describes, after its variables, short forms and profiles are resolved. */
+import type { Condition, ServiceSettings } from '#core/spec/service-words.ts'
 import type { Permissions } from '#core/spec/words.ts'
 import type { FileEntity, FileLan, TopologyFile } from '#topology/schema.ts'
 import type { Path } from '#topology/yaml/source.ts'
-import type { Copied } from './draft.ts'
+import type { Copied, Parts } from './draft.ts'
 import type { ImageBuild } from './image-build.ts'
 
 /** The keywords under `x-violin:`, which are those of the part T of a topology file. */
@@ -30,6 +31,8 @@ export interface Service {
   /** As written. */
   readonly image: string | undefined
   readonly build: Omit<ImageBuild, 'image'> | undefined
+  /** The words of its Dockerfile that can name an image. */
+  readonly bases: readonly string[]
   readonly entrypoint: readonly string[] | undefined
   readonly command: readonly string[] | undefined
   readonly user: string | undefined
@@ -38,14 +41,12 @@ export interface Service {
   readonly containerName: string | undefined
   readonly environment: ReadonlyMap<string, string>
   readonly respawn: 'always' | 'on-failure' | 'never'
-  /** A line for a shell; null: it has no check of its own. */
-  readonly healthCheck: string | null
+  /** Each has the place of the key of Compose from which it comes. */
+  readonly settings: Parts<ServiceSettings>
   readonly memoryMiB: number | undefined
   readonly replicas: number
   readonly dependencies: readonly Dependency[]
   readonly attachments: readonly Attachment[]
-  /** `extra_hosts:`. */
-  readonly hosts: readonly { readonly name: string; readonly address: string; readonly path: Path }[]
   readonly ports: readonly Port[]
   readonly mounts: readonly Mount[]
   readonly isReadOnly: boolean
@@ -54,7 +55,7 @@ export interface Service {
 
 export interface Dependency {
   readonly service: string
-  readonly condition: 'service_started' | 'service_healthy' | 'service_completed_successfully'
+  readonly condition: Condition
   readonly isRequired: boolean
   /** The further name of `links:`. */
   readonly alias?: string
@@ -74,6 +75,8 @@ export interface Port {
   readonly address: string | undefined
   /** Null: any free port. */
   readonly published: number | null
+  /** The ports of the host from which each replica takes one; absent: only `published`. */
+  readonly choices?: readonly number[]
   readonly target: number
   readonly protocol: 'tcp' | 'udp'
   readonly path: Path

@@ -1,14 +1,15 @@
-/** Reads the values of a Compose file by their paths, and collects all its problems. */
+/** Reads the values of a Compose project by their paths, and collects all its problems. */
 import { posix } from 'node:path'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { redactSecrets, secretsAmong } from '#core/base/secrets.ts'
 import { closestKeyword } from '#core/base/suggest.ts'
-import { decodeText } from '#core/base/text-file.ts'
-import { valueAt } from '#topology/yaml/issues.ts'
-import type { Path, Source } from '#topology/yaml/source.ts'
+import { decodeText, latin1Text } from '#core/base/text-file.ts'
+import type { Path } from '#topology/yaml/source.ts'
 import type { Note } from '../../foreign.ts'
 import { parseEnvFile, VariableError } from '../env-file.ts'
+import { loadProject, type MainFile } from './files.ts'
+import { entriesOf, isList, type Part, partAt, type ProjectFile } from './merge.ts'
 import { composeReferences, interpolate, type LookUp } from './variables.ts'
 
 /** The computer of the user. All paths are absolute. */
@@ -19,7 +20,7 @@ export interface Surroundings {
   /** Values of `--set`, which have priority. */
   readonly variables: ReadonlyMap<string, string>
   /** Also records that the file uses this path. An `empty` folder has at most files that keep it in Git. */
-  kindOf(path: string): 'missing' | 'file' | 'empty' | 'folder' | 'special'
+  readonly kindOf: (path: string) => 'missing' | 'file' | 'empty' | 'folder' | 'special'
   /** Throws. */
   readFile(path: string): Uint8Array
 }
@@ -33,11 +34,13 @@ export type Unsupported =
 /** A name with its value; null: it has none. */
 export type Pair = readonly [name: string, value: string | null, path: Path]
 
+/** A path in the merged project, or a part of one of its files. */
+export type Place = Path | Part
+
 export const maxProblems = 100
 const maxTextLength = 300
 
 export class ComposeReader {
-  readonly source: Source
   readonly surroundings: Surroundings
   /** The variables that it has taken from the user's environment. */
   readonly inherited: Set<string> = new Set()
@@ -46,18 +49,18 @@ export class ComposeReader {
   readonly #refused = new Set<string>()
   readonly #problems = new Map<string, { readonly line: number; readonly error: ViolinError }>()
   readonly #notes = new Map<string, Note>()
-  readonly #dotEnv: ReadonlyMap<string, string> = new Map()
   /** Variables that Compose sets itself. */
   readonly #own = new Map<string, string>()
   /** The variables of `.env` that it has used. */
   readonly #secrets = new Map<string, string>()
 
-  constructor(source: Source, file: string, surroundings: Surroundings) {
-    this.source = source
-    this.file = file
+  readonly #project: Part
+
+  /** Throws ViolinError for a mistake in the YAML of a further file. */
+  constructor(main: MainFile, surroundings: Surroundings) {
+    this.file = main.file
     this.surroundings = surroundings
-    const dotEnv = posix.join(surroundings.folder, '.env')
-    if (surroundings.kindOf(dotEnv) === 'file') this.#dotEnv = this.readVariables(dotEnv, [])
+    this.#project = loadProject(this, main)
   }
 
   get problems(): ViolinError[] {
@@ -74,10 +77,30 @@ export class ComposeReader {
     return [...this.#notes.values()].toSorted((a, b) => a.line - b.line)
   }
 
-  refuse(path: Path, problem: string, remedy: string): void {
-    const error = this.source.errorAt(path, this.#shown(problem), this.#redacted(remedy), 'key')
-    this.#addProblem(this.source.lineOf(path), error)
-    this.#refused.add(JSON.stringify(path))
+  refuse(place: Place, problem: string, remedy: string): void {
+    const { file, path } = this.#originOf(place)
+    this.#addProblem(
+      file.source.lineOf(path),
+      this.errorAt(place, this.#shown(problem), this.#redacted(remedy))
+    )
+    if (!('file' in place)) this.#refused.add(JSON.stringify(place))
+  }
+
+  errorAt(place: Place, problem: string, remedy: string): ViolinError {
+    const { file, path } = this.#originOf(place)
+    return file.source.errorAt(path, problem, remedy, 'key')
+  }
+
+  /** Returns whether a value has no quotes, so that other readers of YAML can take it for a number. */
+  isUnquoted(place: Path): boolean {
+    const { file, path } = this.#originOf(place)
+    return path.at(-1) === place.at(-1) && file.source.isUnquoted(path)
+  }
+
+  /** Returns the deepest part of a path that exists. */
+  #originOf(place: Place): Part {
+    if ('file' in place) return place
+    return partAt(this.#project, place) ?? this.#originOf(place.slice(0, -1))
   }
 
   isRefused(path: Path): boolean {
@@ -89,13 +112,10 @@ export class ComposeReader {
   }
 
   /** Adds a note, unless an earlier place has the same one. */
-  note(path: Path, text: string): void {
+  note(place: Place, text: string): void {
     if (this.#notes.has(text) || this.#notes.size >= maxProblems) return
-    this.#notes.set(text, {
-      file: this.file,
-      line: this.source.lineOf(path),
-      text: this.#shown(text)
-    })
+    const { file, path } = this.#originOf(place)
+    this.#notes.set(text, { file: file.name, line: file.source.lineOf(path), text: this.#shown(text) })
   }
 
   #shown(text: string): string {
@@ -110,33 +130,45 @@ export class ComposeReader {
     this.#own.set(name, value)
   }
 
-  /** Returns the value of a variable; undefined: it is not set. */
-  variable(name: string): string | undefined {
+  /** Returns the value of a variable in a file, by default the first one; undefined: it is not set. */
+  variable(name: string, file: ProjectFile = this.#project.file): string | undefined {
     const { variables, environment } = this.surroundings
     const given = this.#own.get(name) ?? variables.get(name)
     if (given !== undefined) return given
     const value = Object.hasOwn(environment, name) ? environment[name] : undefined
     if (value !== undefined) this.inherited.add(name)
-    const stored = value === undefined ? this.#dotEnv.get(name) : undefined
+    const stored = value === undefined ? file.variables.get(name) : undefined
     if (stored !== undefined) this.#secrets.set(name, stored)
     return value ?? stored
   }
 
-  #lookUp(path: Path): LookUp {
+  /** As {@link variable}, for the file that has a path. */
+  variableAt(name: string, place: Place): string | undefined {
+    return this.variable(name, this.#originOf(place).file)
+  }
+
+  #lookUp(place: Place): LookUp {
     return (name, hasDefault) => {
-      const value = this.variable(name)
-      if (value === undefined && !hasDefault) this.note(path, `the variable ${name} is not set, and so empty`)
+      const value = this.variableAt(name, place)
+      if (value === undefined && !hasDefault)
+        this.note(place, `the variable ${name} is not set, and so empty`)
       return value
     }
   }
 
-  /** Returns the variables of a file that the key at `path` names. */
-  readVariables(file: string, path: Path, isRaw = false): Map<string, string> {
-    const text = this.readText(file, path, (data) => decodeText(data, posix.basename(file)))
+  /** Returns the variables of a file that the key at `place` names. Its values can name those of `earlier`. */
+  readVariables(
+    file: string,
+    place: Place,
+    earlier: ReadonlyMap<string, string>,
+    isRaw = false
+  ): Map<string, string> {
+    this.surroundings.kindOf(file)
+    const text = this.readText(file, place, (data) => decodeText(withoutComments(data), posix.basename(file)))
     const name = posix.relative(this.surroundings.folder, file)
     const references = composeReferences(
-      (variable) => this.variable(variable),
-      (line) => this.note(path, `a variable after \`$\` in ${name}:${line} is not set, and so empty`)
+      (variable) => this.variableAt(variable, place) ?? earlier.get(variable),
+      (line) => this.note(place, `a variable after \`$\` in ${name}:${line} is not set, and so empty`)
     )
     try {
       if (!isRaw) return parseEnvFile(text, references)
@@ -151,57 +183,54 @@ export class ComposeReader {
     }
   }
 
-  /** Returns the text of a file that the key at `path` names; empty: it cannot be read. */
-  readText(file: string, path: Path, decode: (data: Uint8Array) => string): string {
+  /** Returns the text of a file that the key at `place` names; empty: it cannot be read. */
+  readText(file: string, place: Place, decode: (data: Uint8Array) => string): string {
     try {
       return decode(this.surroundings.readFile(file))
     } catch (error: unknown) {
       const name = posix.relative(this.surroundings.folder, file)
       const remedy = error instanceof ViolinError ? errorData(error).remedy : 'create or correct the file'
-      this.refuse(path, `${name} cannot be read: ${reasonOf(error)}`, remedy)
+      this.refuse(place, `${name} cannot be read: ${reasonOf(error)}`, remedy)
       return ''
     }
   }
 
-  /** Returns the absolute path for one that the file has. */
-  resolve(local: string): string {
-    const { folder, environment } = this.surroundings
+  /** Returns the absolute path for one that the project has at `place`. */
+  resolve(local: string, place: Place): string {
     return posix.resolve(
-      folder,
-      local.replace(/^~(?=\/|$)/, () => environment['HOME'] ?? '/')
+      this.#originOf(place).file.folder,
+      local.replace(/^~(?=\/|$)/, () => this.surroundings.environment['HOME'] ?? '/')
     )
   }
 
   /** Returns whether a key has a value other than null. */
   has(path: Path): boolean {
-    return (this.#valueAt(path) ?? null) !== null
+    return this.#valueAt(path) !== null
   }
 
   isMap(path: Path): boolean {
-    return this.has(path) && typeof this.#valueAt(path) === 'object' && !this.isList(path)
+    return this.#valueAt(path) instanceof Map
   }
 
   isList(path: Path): boolean {
-    return Array.isArray(this.#valueAt(path))
+    return isList(this.#valueAt(path))
   }
 
-  #valueAt(path: Path): unknown {
-    const outer = Object(valueAt(this.source.value(), path.slice(0, -1))) as object
-    const key = path.at(-1)
-    // A name such as `constructor` must not find the methods of an object.
-    return key === undefined || Object.hasOwn(outer, key) ? valueAt(this.source.value(), path) : undefined
+  #valueAt(place: Place): Part['value'] {
+    return ('file' in place ? place : partAt(this.#project, place))?.value ?? null
   }
 
   /** Returns a single value with its variables replaced; undefined: there is none. */
-  text(path: Path): string | undefined {
-    const value = this.#valueAt(path)
+  text(place: Place): string | undefined {
+    const value = this.#valueAt(place)
     try {
-      if (typeof value === 'string') return interpolate(value, this.#lookUp(path))
-      if (this.has(path))
-        this.refuse(path, `${nameOf(path)} takes a single value`, 'correct it, or put it in quotes')
+      if (typeof value === 'string') return interpolate(value, this.#lookUp(place))
+      const name = nameOf('file' in place ? place.path : place)
+      if (value !== null)
+        this.refuse(place, `${name} takes a single value`, 'correct it, or put it in quotes')
     } catch (error: unknown) {
       if (!(error instanceof VariableError)) throw error
-      this.refuse(path, error.message, error.remedy)
+      this.refuse(place, error.message, error.remedy)
     }
     return undefined
   }
@@ -216,7 +245,10 @@ export class ComposeReader {
 
   /** Returns the keys of a map. */
   keys(path: Path): string[] {
-    if (this.isMap(path)) return Object.keys(this.#valueAt(path) as object)
+    if (this.isMap(path))
+      return [...entriesOf(partAt(this.#project, path))].flatMap(([key, { tag }]) =>
+        tag === '!reset' ? [] : key
+      )
     if (this.has(path))
       this.refuse(path, `${nameOf(path)} needs keys with values`, 'write each as `key: value` below it')
     return []
@@ -225,7 +257,7 @@ export class ComposeReader {
   /** Returns the paths of the items of a list. A single value counts as a list of one. */
   items(path: Path): Path[] {
     const value = this.#valueAt(path)
-    if (Array.isArray(value)) return value.map((_, index) => [...path, index])
+    if (isList(value)) return value.map((_, index) => [...path, index])
     if (!this.isMap(path)) return this.has(path) ? [path] : []
     this.refuse(path, `${nameOf(path)} is not a list`, 'begin each item with `- `')
     return []
@@ -278,11 +310,21 @@ export class ComposeReader {
   #isOff(path: Path): boolean {
     const value = this.#valueAt(path)
     if (typeof value === 'string') return /^(?:false|)$/i.test(this.text(path) ?? '')
-    return Object.keys(value ?? {}).length === 0
+    return value === null || (isList(value) ? value.length : value.size) === 0
   }
 }
 
 function nameOf(path: Path): string {
   const key = path.findLast((step) => typeof step === 'string')
   return typeof path.at(-1) === 'number' ? `an item of \`${key}:\`` : `\`${key}:\``
+}
+
+/** Empties the lines of comments that are not UTF-8, because Compose accepts any encoding there. */
+function withoutComments(data: Uint8Array): Uint8Array {
+  if (data.includes(0)) return data
+  const text = latin1Text(data).replaceAll(/^[ \t]*#.*[\x80-\xff].*$/gm, (line) => {
+    const bytes = Uint8Array.from(line, (letter) => letter.charCodeAt(0))
+    return new TextDecoder().decode(bytes).includes('\uFFFD') ? '' : line
+  })
+  return Uint8Array.from(text, (letter) => letter.charCodeAt(0))
 }

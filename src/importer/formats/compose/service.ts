@@ -1,35 +1,33 @@
 /** Reads one service of a Compose file. */
 import { withoutValue } from '#core/base/secrets.ts'
-import { isUnfinished, quote, splitWords, wordPattern } from '#core/base/shell.ts'
+import { isUnfinished, wordPattern } from '#core/base/shell.ts'
 import { specLimits } from '#core/spec/limits.ts'
-import { isVariableName } from '#core/spec/programs.ts'
+import { type Condition, isPassableName } from '#core/spec/service-words.ts'
 import { isContainerUser } from '#core/spec/words.ts'
 import type { Path } from '#topology/yaml/source.ts'
-import { filesOfDockerfile } from './dockerfile.ts'
+import { filesOfDockerfile, imagesOfDockerfile } from './dockerfile.ts'
 import { readExtension } from './extension.ts'
-import {
-  buildKeys,
-  deployKeys,
-  healthKeys,
-  limitKeys,
-  reservationKeys,
-  restartKeys,
-  serviceKeys
-} from './keys.ts'
+import { buildKeys, deployKeys, limitKeys, reservationKeys, restartKeys, serviceKeys } from './keys.ts'
 import { readMounts } from './mounts.ts'
 import { readAttachments } from './networks.ts'
 import { readPorts } from './ports.ts'
 import type { Dependency, Service } from './project.ts'
 import type { ComposeReader } from './reader.ts'
+import { readSettings, settingKeys } from './settings.ts'
 
 const supportedKeys = [
   ['image', 'build', 'entrypoint', 'command', 'user', 'working_dir', 'environment', 'env_file'],
-  ['restart', 'healthcheck', 'depends_on', 'links', 'profiles', 'deploy', 'scale', 'mem_limit'],
-  ['networks', 'network_mode', 'hostname', 'container_name', 'extra_hosts', 'ports'],
+  ['restart', 'depends_on', 'links', 'profiles', 'deploy', 'scale', 'mem_limit'],
+  ['networks', 'network_mode', 'hostname', 'container_name', 'ports'],
+  settingKeys,
   ['volumes', 'tmpfs', 'secrets', 'configs', 'read_only']
 ].flat()
 
-const conditions = ['service_started', 'service_healthy', 'service_completed_successfully'] as const
+const conditions: ReadonlyMap<string, Condition> = new Map([
+  ['service_started', 'started'],
+  ['service_healthy', 'healthy'],
+  ['service_completed_successfully', 'completed']
+])
 
 export function readService(reader: ComposeReader, name: string): Service {
   const path = ['services', name]
@@ -40,8 +38,8 @@ export function readService(reader: ComposeReader, name: string): Service {
     name,
     path,
     image: text('image'),
-    build: readBuild(reader, name, [...path, 'build']),
-    entrypoint: readCommand(reader, [...path, 'entrypoint']),
+    ...readBuild(reader, name, [...path, 'build']),
+    entrypoint: readEntrypoint(reader, [...path, 'entrypoint']),
     command: readCommand(reader, [...path, 'command']),
     user: readUser(reader, [...path, 'user']),
     workdir: text('working_dir'),
@@ -49,14 +47,11 @@ export function readService(reader: ComposeReader, name: string): Service {
     containerName: text('container_name'),
     environment: readEnvironment(reader, path),
     respawn: readRestart(reader, path),
-    healthCheck: readHealthCheck(reader, [...path, 'healthcheck']),
+    settings: readSettings(reader, path),
     memoryMiB: readMemory(reader, path),
     replicas: readReplicas(reader, path),
     dependencies: readDependencies(reader, path),
     attachments: readAttachments(reader, path),
-    hosts: reader
-      .pairs([...path, 'extra_hosts'], /[=:]/)
-      .map(([host, address, at]) => ({ name: host, address: address ?? '', path: at })),
     ports: readPorts(reader, [...path, 'ports']),
     mounts: readMounts(reader, path),
     isReadOnly: reader.flag([...path, 'read_only']) === true,
@@ -64,8 +59,8 @@ export function readService(reader: ComposeReader, name: string): Service {
   }
 }
 
-function readBuild(reader: ComposeReader, service: string, path: Path): Service['build'] {
-  if (!reader.has(path)) return undefined
+function readBuild(reader: ComposeReader, service: string, path: Path): Pick<Service, 'build' | 'bases'> {
+  if (!reader.has(path)) return { build: undefined, bases: [] }
   const isLong = reader.isMap(path)
   const text = (key: string): string | undefined => (isLong && reader.text([...path, key])) || undefined
   if (isLong)
@@ -81,7 +76,7 @@ function readBuild(reader: ComposeReader, service: string, path: Path): Service[
       'remove `network:`'
     )
   const local = (isLong ? text('context') : reader.text(path)) ?? '.'
-  const context = reader.resolve(local)
+  const context = reader.resolve(local, isLong ? [...path, 'context'] : path)
   const kind = reader.surroundings.kindOf(context)
   if (kind !== 'folder' && kind !== 'empty')
     reader.refuse(
@@ -90,7 +85,8 @@ function readBuild(reader: ComposeReader, service: string, path: Path): Service[
       'create or clone it, and name its path'
     )
   const written = text('dockerfile')
-  const dockerfile = written && reader.resolve(written.startsWith('/') ? written : `${context}/${written}`)
+  const dockerfile =
+    written && reader.resolve(written.startsWith('/') ? written : `${context}/${written}`, path)
   // The usual Dockerfile can be a link out of the folder, too.
   const dockerfileKind = reader.surroundings.kindOf(dockerfile ?? `${context}/Dockerfile`)
   if (written !== undefined && dockerfileKind !== 'file')
@@ -103,23 +99,36 @@ function readBuild(reader: ComposeReader, service: string, path: Path): Service[
     ...(dockerfile !== undefined && { dockerfile }),
     ...(inlineDockerfile !== undefined && { inlineDockerfile }),
     ...(target !== undefined && { target }),
-    args: Object.fromEntries(isLong ? withInherited(reader, [...path, 'args']) : [])
+    args: Object.fromEntries(isLong ? withValues(withInherited(reader, [...path, 'args'])) : [])
   }
-  if (inlineDockerfile !== undefined || dockerfileKind === 'file') checkDockerfile(reader, path, build)
-  return build
+  const hasDockerfile = inlineDockerfile !== undefined || dockerfileKind === 'file'
+  return { build, bases: hasDockerfile ? readDockerfile(reader, path, build) : [] }
 }
 
-/** Records the files that podman and buildah would read for a Dockerfile, and refuses those that cannot be known. */
-function checkDockerfile(reader: ComposeReader, path: Path, build: NonNullable<Service['build']>): void {
+/** Returns the words of a Dockerfile that can name an image. */
+function readDockerfile(reader: ComposeReader, path: Path, build: NonNullable<Service['build']>): string[] {
   const { context, args, inlineDockerfile, dockerfile = `${context}/Dockerfile` } = build
-  if (inlineDockerfile === undefined && dockerfile.endsWith('.in'))
-    return reader.refuse(
+  if (inlineDockerfile === undefined && dockerfile.endsWith('.in')) {
+    reader.refuse(
       [...path, 'dockerfile'],
       'podman and buildah pass a file `*.in` through cpp, which can include any file of this computer',
       'rename it, or run `cpp -E` yourself and name the result'
     )
+    return []
+  }
   // Builders accept comments in any encoding.
   const text = inlineDockerfile ?? reader.readText(dockerfile, path, (data) => new TextDecoder().decode(data))
+  checkFiles(reader, path, text, build)
+  return [...imagesOfDockerfile(text), ...Object.values(args)]
+}
+
+/** Records the files that podman and buildah would read for a Dockerfile, and refuses those that cannot be known. */
+function checkFiles(
+  reader: ComposeReader,
+  path: Path,
+  text: string,
+  { context, args }: NonNullable<Service['build']>
+): void {
   for (const file of filesOfDockerfile(text, args)) {
     if (file === null)
       return reader.refuse(
@@ -138,14 +147,18 @@ function checkDockerfile(reader: ComposeReader, path: Path, build: NonNullable<S
   }
 }
 
-/** Returns variables. A name without a value has that of the user's variable, if that is set. */
-function withInherited(reader: ComposeReader, path: Path): [name: string, value: string][] {
-  return reader.pairs(path).flatMap(([name, written, at]): [string, string][] => {
-    if (written !== null && isRewrittenByCompose(written) && reader.source.isUnquoted(at))
+/** Returns variables. A name without a value has that of the user's variable; undefined: that is not set. */
+function withInherited(reader: ComposeReader, path: Path): Map<string, string | undefined> {
+  const pairs = reader.pairs(path).map(([name, written, at]) => {
+    if (written !== null && isRewrittenByCompose(written) && reader.isUnquoted(at))
       reader.note(at, `${name} stays as written, but Compose would change its spelling; put it in quotes`)
-    const value = written ?? reader.variable(name)
-    return value === undefined ? [] : [[name, value]]
+    return [name, written ?? reader.variableAt(name, at)] as const
   })
+  return new Map(pairs)
+}
+
+function withValues(variables: ReadonlyMap<string, string | undefined>): [name: string, value: string][] {
+  return [...variables].flatMap(([name, value]) => (value === undefined ? [] : [[name, value]]))
 }
 
 /** Compose reads an unquoted 3.10 as 3.1, 010 as 8, and True as true. */
@@ -153,6 +166,12 @@ function isRewrittenByCompose(value: string): boolean {
   const number = Number(value.replaceAll('_', ''))
   if (value !== '' && Number.isFinite(number)) return String(number) !== value && !/^[1-9]\d*$/.test(value)
   return /^(?:True|TRUE|False|FALSE)$/.test(value)
+}
+
+/** `[""]` removes the entry point of the image. */
+function readEntrypoint(reader: ComposeReader, path: Path): string[] | undefined {
+  const words = readCommand(reader, path)
+  return words?.length === 1 && words[0] === '' ? [] : words
 }
 
 function readCommand(reader: ComposeReader, path: Path): string[] | undefined {
@@ -167,7 +186,16 @@ function readCommand(reader: ComposeReader, path: Path): string[] | undefined {
   const end = masked.search(/[;&|]|(?:(?<!\S)\d+)?[<>]/)
   if (end >= 0)
     reader.note(path, `no shell runs \`${path.at(-1)}:\`, so it ends at \`${line[end]}\`, as in Compose`)
-  return splitWords(end < 0 ? line : line.slice(0, end), /\\([^])/g)
+  return Array.from((end < 0 ? line : line.slice(0, end)).matchAll(wordPattern), ([word]) =>
+    word.replaceAll(quotedPart, unquote)
+  )
+}
+
+/** Unlike a shell, Compose removes each backslash outside of single quotes, and knows `\n` and `\t`. */
+function unquote(part: string): string {
+  if (part.startsWith("'")) return part.slice(1, -1)
+  const inside = part.startsWith('"') ? part.slice(1, -1) : part
+  return inside.replaceAll(/\\([^])/g, (_, letter: string) => ({ n: '\n', t: '\t' })[letter] ?? letter)
 }
 
 const quotedPart = /'[^']*'|"(?:[^"\\]|\\[^])*"|\\[^]/g
@@ -182,23 +210,27 @@ function readUser(reader: ComposeReader, path: Path): string | undefined {
 
 function readEnvironment(reader: ComposeReader, service: Path): Map<string, string> {
   const environment = new Map<string, string>()
-  const add = (variables: Iterable<readonly [string, string]>, path: Path): void => {
+  const add = (variables: ReadonlyMap<string, string | undefined>, path: Path): void => {
     for (const [name, value] of variables)
-      if (isVariableName(name)) environment.set(name, value)
+      if (value === undefined) environment.delete(name)
+      else if (isPassableName(name)) environment.set(name, value)
       else
         reader.refuse(
           path,
           `${JSON.stringify(withoutValue(name))} is not a valid variable name`,
-          'use letters, digits, underscores, dots and hyphens'
+          'begin it with a letter, and write it without `=`'
         )
   }
   for (const item of reader.items([...service, 'env_file'])) {
     const isLong = reader.isMap(item)
     if (isLong) reader.checkKeys(item, ['path', 'required', 'format'])
-    const file = reader.resolve(reader.text(isLong ? [...item, 'path'] : item) ?? '')
+    const file = reader.resolve(reader.text(isLong ? [...item, 'path'] : item) ?? '', item)
     const isOptional = isLong && reader.flag([...item, 'required']) === false
     if (reader.surroundings.kindOf(file) === 'missing' && isOptional) continue
-    add(reader.readVariables(file, item, isLong && reader.text([...item, 'format']) === 'raw'), item)
+    add(
+      reader.readVariables(file, item, environment, isLong && reader.text([...item, 'format']) === 'raw'),
+      item
+    )
   }
   const path = [...service, 'environment']
   add(withInherited(reader, path), path)
@@ -223,21 +255,6 @@ function readRestart(reader: ComposeReader, service: Path): Service['respawn'] {
   return 'never'
 }
 
-function readHealthCheck(reader: ComposeReader, path: Path): string | null {
-  reader.checkKeys(path, ['test', 'disable'], healthKeys)
-  // A check that always succeeds replaces that of the image.
-  if (reader.flag([...path, 'disable']) === true) return 'true'
-  const test = [...path, 'test']
-  if (!reader.isList(test)) return reader.text(test) || null
-  const [kind, ...words] = reader.texts(test)
-  if (kind === 'NONE') return 'true'
-  if (kind === 'CMD')
-    return words.map((word) => (/^[\w@%+:,./-]+$/.test(word) ? word : quote(word))).join(' ')
-  if (kind === 'CMD-SHELL') return words[0] ?? null
-  reader.refuse(test, 'a list in `test:` begins with CMD, CMD-SHELL or NONE', 'add one of these')
-  return null
-}
-
 function readMemory(reader: ComposeReader, service: Path): number | undefined {
   const resources = [...service, 'deploy', 'resources']
   reader.checkKeys(resources, ['limits', 'reservations'])
@@ -246,7 +263,7 @@ function readMemory(reader: ComposeReader, service: Path): number | undefined {
   const limit = [...resources, 'limits', 'memory']
   const path = reader.has(limit) ? limit : [...service, 'mem_limit']
   const text = reader.text(path)
-  if (text === undefined || text === '') return undefined
+  if (text === undefined || text === '' || text === '-1') return undefined
   const [, number, unit = ''] = /^(\d+(?:\.\d+)?) ?([kmgt]?)i?b?$/.exec(text.toLowerCase()) ?? []
   if (number === undefined)
     reader.refuse(path, `${JSON.stringify(text)} is not a size`, 'write it as 512M or 2G')
@@ -270,7 +287,7 @@ function readDependencies(reader: ComposeReader, service: Path): Dependency[] {
   const path = [...service, 'depends_on']
   const started = (name: string, at: Path): Dependency => ({
     service: name,
-    condition: 'service_started',
+    condition: 'started',
     isRequired: true,
     path: at
   })
@@ -280,12 +297,12 @@ function readDependencies(reader: ComposeReader, service: Path): Dependency[] {
       restart: { note: 'a service keeps running while another restarts' }
     })
     const written = reader.text([...at, 'condition']) ?? 'service_started'
-    const condition = conditions.find((one) => one === written)
+    const condition = conditions.get(written)
     if (condition === undefined)
       reader.refuse(
         [...at, 'condition'],
         `${JSON.stringify(written)} is not a condition`,
-        `write ${conditions.join(', or ')}`
+        `write ${[...conditions.keys()].join(', or ')}`
       )
     return {
       ...started(name, at),

@@ -10,7 +10,7 @@ import { firewallPath, settledPath, startedPath } from '#core/routing/config-pat
 import type { SessionCommand } from '#core/base/session.ts'
 import { outputPipe, type OutputSource } from '#core/run/machine-output.ts'
 import { listsRawReader } from '#core/run/offload.ts'
-import { isScriptFailure, readyNotice } from '#core/status/reasons.ts'
+import { isScriptFailure } from '#core/status/reasons.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { limitsPrograms } from '#core/spec/memory.ts'
 import type { ImageProgram } from '#images/container/program.ts'
@@ -53,11 +53,10 @@ import { hostFolders } from '../stored-files.ts'
 import {
   commandCheck,
   failingStatus,
+  faultMs,
   pausedPath,
   programScript,
-  programScriptPath,
-  programStopMs,
-  readyScript
+  programScriptPath
 } from '../program-script.ts'
 import { startFolder, watchedProgram } from '../watched-program.ts'
 import { hasSeed, noteSeed } from './kept-root.ts'
@@ -66,6 +65,8 @@ import { reportProgram, watchDisk, watchProgram } from './watch.ts'
 import { filesAndBindsScript } from '../binds/script.ts'
 import { boundFoldersOf } from '#core/spec/binds.ts'
 import { bindFilter } from '#process/confinement/bind-filter.ts'
+import { stopGraceMs } from '#core/spec/service-words.ts'
+import { launcherFile } from '../launch.ts'
 
 /** Time for the start script, and for the entity's own `run` script. */
 const runTimeoutMs = 300_000
@@ -316,6 +317,7 @@ class NetnsMachine extends BaseMachine implements Machine {
     await this.#writeFiles(jail)
     const folder = startFolder(entity, this.#program)
     if (folder !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', folder])
+    await writeFile(jail, launcherFile(entity))
     this.#hasFiles = true
     const earlyWarnings = (await this.#setup.beforePrograms?.()) ?? []
     // A program may fail until it finds a name that a later version adds.
@@ -339,20 +341,18 @@ class NetnsMachine extends BaseMachine implements Machine {
       program === null ? '' : await this.#runScript(jail, 'program', programScript(entity, program))
     this.#hasProgram = program !== null
     await this.#runScript(jail, 'run', runScriptOf(entity, folder))
-    await this.#awaitCheck(jail, 'command', commandCheck(entity, program))
-    if (entity.container?.ready !== undefined) events.state('booting', readyNotice)
-    await this.#awaitCheck(jail, 'ready', readyScript(entity))
+    await this.#awaitProgram(jail, commandCheck(entity, program))
     return warningsFrom([...earlyWarnings, problem, warnings, programWarnings].join('\n'))
   }
 
-  /** Runs a check of the start, and repeats it while the program cannot start. */
-  async #awaitCheck(jail: Jail, name: 'command' | 'ready', check: string): Promise<void> {
+  /** Repeats its check while the program cannot start. */
+  async #awaitProgram(jail: Jail, check: string): Promise<void> {
     for (;;) {
       try {
-        await this.#runScript(jail, name, check)
+        await this.#runScript(jail, 'command', check)
         return
       } catch (error: unknown) {
-        if (this.#stopping || errorData(error).message !== `${name} ended with status ${failingStatus}`)
+        if (this.#stopping || errorData(error).message !== `command ended with status ${failingStatus}`)
           throw error
       }
       this.checkProgram()
@@ -386,7 +386,7 @@ class NetnsMachine extends BaseMachine implements Machine {
     const pause = `[ ! -e ${pausedPath} ] || ${programScriptPath(this.#entity)} pause || :`
     await runInside(jail, ['/bin/sh', '-c', pause], {
       env: this.#env,
-      timeoutMs: programStopMs + stepTimeoutMs
+      timeoutMs: faultMs + stepTimeoutMs
     })
     return ''
   }
@@ -405,7 +405,7 @@ class NetnsMachine extends BaseMachine implements Machine {
   }
 
   async #stopProgram(jail: Jail): Promise<void> {
-    const options = { env: this.#env, timeoutMs: programStopMs + stepTimeoutMs }
+    const options = { env: this.#env, timeoutMs: stopGraceMs(this.#entity) + stepTimeoutMs }
     // If the machine has just ended, nothing is left to stop.
     await runInside(jail, ['/bin/sh', programScriptPath(this.#entity), 'stop'], options).catch(
       () => undefined
@@ -413,11 +413,7 @@ class NetnsMachine extends BaseMachine implements Machine {
   }
 
   /** Runs a script in its own session, to which its background programs belong. Returns its output. */
-  async #runScript(
-    jail: Jail,
-    name: 'start' | 'program' | 'run' | 'command' | 'ready',
-    text: string
-  ): Promise<string> {
+  async #runScript(jail: Jail, name: 'start' | 'program' | 'run' | 'command', text: string): Promise<string> {
     if (text === '') return ''
     this.#setup.programStarts?.()
     const script = { path: `/run/violin/${name}`, mode: 0o755, data: Buffer.from(text) }
@@ -425,7 +421,7 @@ class NetnsMachine extends BaseMachine implements Machine {
     const command =
       name === 'run' ? ['-c', `exec /bin/sh ${script.path} >${outputPipe('script')} 2>&1`] : [script.path]
     const argv = [`${jail.tools}/setsid`, '/bin/sh', ...command]
-    const context = name === 'run' || name === 'ready' ? this.#context : { env: this.#env }
+    const context = name === 'run' ? this.#context : { env: this.#env }
     return runInside(jail, argv, { ...context, name, timeoutMs: runTimeoutMs })
   }
 

@@ -5,7 +5,7 @@
  *     to the guest    exec ID IN OUT ERR │ terminal ID PORT │ signal ID HUP │ change BYTES │ readers 0|1 │ start │
  *                     halt (after `change` follow the bytes of a script; an empty line answers `halting`)
  *     from the guest  up │ waiting │ ready WARNINGS │ failed REASON │ started ID │ exit ID STATUS │
- *                     taken STATUS REASON │ down NICS │ readers 0|1 │ checking │ program REPORT │ full 0|1 │
+ *                     taken STATUS REASON │ down NICS │ readers 0|1 │ program REPORT │ full 0|1 │
  *                     failing │ halting │ output SOURCE BYTES (then follow these bytes)
  */
 import type { Duplex } from 'node:stream'
@@ -29,8 +29,6 @@ export interface AgentEvents {
   /** These vNICs on cables are down, and all others up. */
   down?(nics: readonly string[]): void
   rawReader?(isPresent: boolean): void
-  /** The check of `ready:` has begun. */
-  checking?(): void
   program?(report: ProgramReport): void
   /** The program keeps failing, so the start of the machine waits. */
   programFails?(): void
@@ -204,8 +202,6 @@ export class Agent {
       case 'readers':
         this.#awaitsReaders = false
         return this.#events.rawReader?.(first === '1')
-      case 'checking':
-        return this.#events.checking?.()
       case 'program': {
         const report = parseProgramReport(line.slice('program '.length))
         return report === null ? undefined : this.#events.program?.(report)

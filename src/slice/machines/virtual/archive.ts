@@ -9,6 +9,7 @@ import type { Mac } from '#core/base/ids.ts'
 import { prepareKernel } from '#core/run/kernel-needs.ts'
 import { hasOffloads } from '#core/run/offload.ts'
 import { isShellVariable } from '#core/spec/programs.ts'
+import { stopGraceMs } from '#core/spec/service-words.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { tinyFolders, tinyLinks, toolsOf } from '#images/layout.ts'
@@ -22,7 +23,8 @@ import { environmentOf, networkScript, runScriptOf, settingsScript } from '../gu
 import { hostsFile } from '../hosts-file.ts'
 import { keptSetup } from '../kept-setup.ts'
 import type { HostFolder } from '../stored-files.ts'
-import { commandCheck, programScript, programStopMs, readyScript } from '../program-script.ts'
+import { launcherFile } from '../launch.ts'
+import { commandCheck, programScript } from '../program-script.ts'
 import { startFolder, watchedProgram } from '../watched-program.ts'
 import { leastFree, needsDiskWatch } from '../full-disk.ts'
 import { installScript } from '../install-script.ts'
@@ -75,15 +77,14 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
         cableScript(entity) +
         (needsDiskWatch(entity, program) ? diskScript() : '')
     ),
-    text('violin/env', environmentScript(entity, input.program))
+    text('violin/env', environmentScript(entity, input.program)),
+    imageEntry(launcherFile(entity))
   ]
   if (input.program !== null) scripts.push(text('violin/container', ''))
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))
   if (program !== null) scripts.push(programEntry(entity, program))
   const check = startupWait(entity, program) + commandCheck(entity, program)
   if (check !== '') scripts.push(text('violin/command', check))
-  const ready = readyScript(entity)
-  if (ready !== '') scripts.push(text('violin/ready', ready))
   if (entity.run !== '')
     scripts.push(text('violin/run', runScriptOf(entity, startFolder(entity, input.program))))
   const texts = [
@@ -145,7 +146,7 @@ function programEntry(entity: SpecEntity, program: ImageProgram): ArchiveEntry {
 /** Returns the time for the program or the init of a machine to end. */
 export function stopMsOf(entity: SpecEntity, ofImage: ImageProgram | null): number {
   if (watchedProgram(entity, ofImage) === null) return 0
-  return entity.container?.boot === 'init' ? initStopMs : programStopMs
+  return entity.container?.boot === 'init' ? initStopMs : stopGraceMs(entity)
 }
 
 /** Returns a script that mounts folders of the jail at the same paths. The slash lets hostfs follow a link. */

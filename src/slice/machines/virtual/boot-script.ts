@@ -14,6 +14,8 @@ const systemdStartMs = 120_000
 const systemdExecMs = 10_000
 /** SIGRTMIN+4 of glibc, on which systemd powers off. */
 const systemdPoweroff = 38
+/** Images of systemd name this signal, after which it would only halt. */
+const systemdHalt = '37'
 
 const tools = `/${toolsFolder}`
 
@@ -36,7 +38,7 @@ export function bootScript(program: ImageProgram): string {
     violin_tools: tools,
     violin_output: outputPipe('program'),
     violin_masks: masks.join(' '),
-    violin_stop_signal: program.stopSignal,
+    violin_stop_signal: program.stopSignal === systemdHalt ? 'TERM' : program.stopSignal,
     violin_poweroff_signal: systemdPoweroff,
     violin_stop_seconds: initStopMs / 1_000,
     violin_exec_seconds: systemdExecMs / 1_000,

@@ -2,7 +2,7 @@
 import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { ProgramReport } from '#core/status/program.ts'
-import { isScriptFailure, readyNotice } from '#core/status/reasons.ts'
+import { isScriptFailure } from '#core/status/reasons.ts'
 import { type StallTimer, stallTimer } from '#process/stall.ts'
 import type { MachineSetup } from '../contract.ts'
 import type { AgentEvents } from './agent.ts'
@@ -38,7 +38,6 @@ export class Lifecycle {
   #deadline: StallTimer | undefined
   #reports: Reports = { warnings: [], down: [] }
   readonly #earlyWarnings: string[] = []
-  #isChecking = false
 
   constructor(setup: MachineSetup, host: LifecycleHost) {
     this.#setup = setup
@@ -81,7 +80,6 @@ export class Lifecycle {
       failed: (reason) => (isScriptFailure(reason) ? this.#failScript(reason) : this.fail(reason)),
       down: (nics) => this.#down(nics),
       rawReader: (isPresent) => this.#setup.rawReader?.(isPresent),
-      checking: () => this.#checking(),
       program: (report) => this.#program(report),
       programFails: () => this.#programFails(),
       output: (source, bytes) => this.#setup.events.output(source, bytes),
@@ -143,14 +141,6 @@ export class Lifecycle {
   #down(nics: readonly string[]): void {
     this.#reports = { ...this.#reports, down: nics }
     this.#setup.interfacesDown?.(nics)
-  }
-
-  #checking(): void {
-    if (this.#phase !== 'up' || this.#isChecking) return
-    this.#isChecking = true
-    // The check has its own time, however long `run:` took.
-    this.#watchScripts()
-    this.#setup.events.state('booting', readyNotice)
   }
 
   #programFails(): void {

@@ -13,9 +13,14 @@ const maxStartupMs = 30_000
 const pollMs = 200
 const quietPolls = 3
 
-/** Returns nothing for a machine without a container image, or with a check that tells when it is ready. */
+/** Returns nothing for a machine without a container image, with a check that tells when it is ready, and for a service. */
 export function startupWait({ container }: SpecEntity, program: ImageProgram | null): string {
-  if (program?.health !== null || container?.ready !== undefined || container?.plainImage === true) return ''
+  if (
+    program?.health !== null ||
+    (container?.ready ?? container?.service) !== undefined ||
+    container?.plainImage === true
+  )
+    return ''
   const script = withVariables(readShellFile('startup-wait.sh', import.meta.url), {
     tools: `/${toolsFolder}`,
     pid_file: pidPath,

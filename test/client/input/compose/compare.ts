@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { type ComposeFile, OpenProject } from '#client/input/compose/open.ts'
 import { openComposeFile, readBeside } from '#client/input/topology-file.ts'
-import { splitWords } from '#core/base/shell.ts'
+import { contentOf } from '#importer/formats/compose/draft.ts'
+import { settingKeys } from '#importer/formats/compose/settings.ts'
 import { serviceKeys } from '#importer/formats/compose/keys.ts'
 import type { Network, Service } from '#importer/formats/compose/project.ts'
 import { parseTopology } from '#topology/parse.ts'
@@ -23,7 +24,7 @@ type Json = any
 const readKeys =
   `image build entrypoint command user working_dir environment restart healthcheck depends_on links
   profiles deploy scale mem_limit networks network_mode hostname container_name extra_hosts ports volumes tmpfs secrets
-  configs read_only`.split(/\s+/)
+  configs read_only ${settingKeys.join(' ')}`.split(/\s+/)
 
 /** Returns the differences from Compose's output, one line each. Throws if VIOLIN refuses the file. */
 export function differences(folder: string, output: string): string[] {
@@ -69,7 +70,7 @@ export function differences(folder: string, output: string): string[] {
 }
 
 function actualOf(service: Service): Json {
-  const { build, healthCheck } = service
+  const { build, settings } = service
   return {
     ...service,
     build: build && [
@@ -79,7 +80,7 @@ function actualOf(service: Service): Json {
       build.args
     ],
     environment: Object.fromEntries(service.environment),
-    healthCheck: healthCheck && splitWords(healthCheck),
+    healthCheck: (contentOf(settings) as Json).healthcheck?.test,
     dependencies: Object.fromEntries(
       service.dependencies.toReversed().map((one) => [one.service, one.condition])
     ),
@@ -118,10 +119,10 @@ function expectedOf(service: Json, config: Json): Json {
     environment: withValues(service.environment),
     respawn:
       { no: 'never', none: 'never', 'on-failure': 'on-failure' }[restart.split(':')[0] as string] ?? 'always',
-    healthCheck: healthcheck?.disable ? ['true'] : wordsOfCheck(healthcheck?.test ?? []),
+    healthCheck: healthcheck?.disable ? [] : wordsOfCheck(healthcheck?.test ?? []),
     memoryMiB: memory && Math.ceil(memory / 2 ** 20),
     replicas: deploy?.replicas ?? service.scale ?? 1,
-    dependencies: mapValues(service.depends_on ?? {}, (one) => one.condition),
+    dependencies: mapValues(service.depends_on ?? {}, (one) => one.condition.split('_')[1]),
     attachments: mapValues(networks, (one) => [one?.aliases ?? [], one?.ipv4_address, one?.ipv6_address]),
     ports: sorted(
       (service.ports ?? []).map((one: Json) => [
@@ -159,7 +160,7 @@ function expectedMounts(
 }
 
 const wordsOfCheck = ([kind = '', ...words]: string[]) =>
-  ({ NONE: ['true'], CMD: words, 'CMD-SHELL': splitWords(words[0] ?? '') })[kind]
+  ({ NONE: [], CMD: words, 'CMD-SHELL': ['/bin/sh', '-c', ...words] })[kind]
 const resolveIn = (folder: string, path = 'Dockerfile') => (path.startsWith('/') ? path : join(folder, path))
 const sorted = (rows: unknown[]) => rows.map((row) => JSON.stringify(row)).toSorted()
 const mapValues = (map: object, change: (one: Json) => unknown) =>

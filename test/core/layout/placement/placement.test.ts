@@ -373,7 +373,7 @@ test('copies of an overlay get no spare that runs the previous release', () => {
 })
 
 test('a host of the previous release is no spare for kept files with `snapshot:`', () => {
-  const hosts = [host('A'), host('B', { load: 1, lacksMounts: true }), host('C', { load: 2 })]
+  const hosts = [host('A'), host('B', { load: 1, runsPreviousRelease: true }), host('C', { load: 2 })]
   const machine = namespace('m', ['a'], { keep: true, snapshotSeconds: 10 })
   const { entities } = placeEntities(topology(lans, [machine]), hosts, null, rank)
   assert.deepEqual(entities.get('m')?.hosts, ['A', 'C'].map(id))

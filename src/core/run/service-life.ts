@@ -1,0 +1,97 @@
+/** Decides when a service of Compose starts, and when `up` and its dependants have waited enough. */
+import { type Condition, isService } from '../spec/service-words.ts'
+import type { SpecEntity } from '../spec/spec.ts'
+import { isProgramFault, type ProgramStatus } from '../status/program.ts'
+
+/** `working`: it is within its own time limits, so no default time-out applies. `reason` follows the name of the service. */
+export type Verdict =
+  | { readonly kind: 'met' | 'working' | 'waiting' }
+  | { readonly kind: 'failed'; readonly reason: string }
+
+const met: Verdict = { kind: 'met' }
+
+/** Returns a service that runs its program again. Any other machine runs its program at each of its own starts. */
+export function withNextStart(entity: SpecEntity): SpecEntity {
+  return isService(entity) ? { ...entity, starts: (entity.starts ?? 0) + 1 } : entity
+}
+
+/** Judges the program of a running machine. A machine that is no service has no health, and so is healthy. */
+export function verdictOf(
+  machine: SpecEntity,
+  program: ProgramStatus | undefined,
+  condition: Condition
+): Verdict {
+  if (condition === 'started' || (condition === 'healthy' && !isService(machine))) return met
+  if (program === undefined) return { kind: 'failed', reason: 'has no program' }
+  const { state, exitStatus, health } = program
+  if (state === 'exited')
+    return condition === 'completed' && exitStatus === 0 ? met : { kind: 'failed', reason: endOf(program) }
+  if (condition === 'completed') return unfinished(program)
+  if (health === undefined) return { kind: 'failed', reason: 'has no health check' }
+  if (health === 'unhealthy') return { kind: 'failed', reason: illnessOf(program) }
+  return health === 'healthy' ? met : unfinished(program)
+}
+
+/** Judges a running service for a command. `awaited`: the conditions for which other machines wait. */
+export function commandVerdict(
+  machine: SpecEntity,
+  program: ProgramStatus | undefined,
+  awaited: ReadonlySet<Condition>
+): Verdict {
+  // Only `violin fault resume` ends a fault.
+  if (program === undefined || !isService(machine) || isProgramFault(program.state)) return met
+  if (awaited.has('completed')) return verdictOf(machine, program, 'completed')
+  if (awaited.has('healthy')) return verdictOf(machine, program, 'healthy')
+  if (program.isPending === true) return unfinished(program)
+  const hasOwnCheck = (machine.container?.service?.healthcheck?.test?.length ?? 0) > 0
+  const hasFailed = program.state === 'exited' ? program.exitStatus !== 0 : program.health === 'unhealthy'
+  return hasOwnCheck && hasFailed ? verdictOf(machine, program, 'healthy') : met
+}
+
+/** Returns the conditions for which these machines wait, by the name of each awaited one. */
+export function awaitedConditions(machines: readonly SpecEntity[]): Map<string, Set<Condition>> {
+  const awaited = new Map<string, Set<Condition>>()
+  for (const { dependsOn = {} } of machines)
+    for (const [name, condition] of Object.entries(dependsOn))
+      awaited.getOrInsert(name, new Set()).add(condition)
+  return awaited
+}
+
+/** Describes a program that does not simply run, after the name of its machine; null: it does. */
+export function describeProgram(
+  program: ProgramStatus | undefined
+): { text: string; isWarning: boolean } | null {
+  switch (program?.state) {
+    case undefined:
+      return null
+    case 'running':
+      return program.health === 'unhealthy' ? { text: illnessOf(program), isWarning: true } : null
+    case 'exited':
+      return { text: endOf(program), isWarning: program.exitStatus !== 0 }
+    case 'restarting':
+      return { text: `${endOf(program)}, and restarts`, isWarning: true }
+    case 'paused':
+    case 'killed':
+      return { text: `stays ${program.state} until \`violin fault resume\``, isWarning: true }
+  }
+}
+
+/** Returns the machines in the groups in which they stop: each before those on which it depends. */
+export function stopGroups<T extends Pick<SpecEntity, 'name' | 'dependsOn'>>(machines: readonly T[]): T[][] {
+  const needed = new Set(machines.flatMap(({ dependsOn = {} }) => Object.keys(dependsOn)))
+  const later = machines.filter(({ name }) => needed.has(name))
+  if (later.length === 0 || later.length === machines.length) return [[...machines]]
+  return [machines.filter(({ name }) => !needed.has(name)), ...stopGroups(later)]
+}
+
+function unfinished({ state, restarts }: ProgramStatus): Verdict {
+  return { kind: state === 'running' && restarts === 0 ? 'working' : 'waiting' }
+}
+
+function endOf({ exitStatus }: ProgramStatus): string {
+  return `has ended with status ${exitStatus}`
+}
+
+function illnessOf({ checkOutput = '' }: ProgramStatus): string {
+  return checkOutput === '' ? 'is unhealthy' : `is unhealthy: ${checkOutput}`
+}

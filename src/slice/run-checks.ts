@@ -1,0 +1,92 @@
+/** Connects the checks of one run of a machine (checks.ts) to its state. */
+import type { Health } from '#core/run/health.ts'
+import type { ProgramReport } from '#core/status/program.ts'
+import { readyNotice } from '#core/status/reasons.ts'
+import type { ImageProgram } from '#images/container/program.ts'
+import { type Check, CheckLoop, type CheckLoopParts, healthCheckOf, readyCheckOf } from './checks.ts'
+import type { SliceEntity } from './contract.ts'
+import type { RunHealth } from './run-health.ts'
+
+/** After this time, the reason of a machine quotes its check of `ready:`. Hosts sign each new reason, so only once. */
+const slowReadyMs = 10_000
+/** Time for that check after a move, during which the former machine stays frozen. */
+const movedReadyMs = 120_000
+
+export interface RunChecksParts extends Pick<CheckLoopParts, 'run'> {
+  readonly spec: SliceEntity
+  readonly program: ImageProgram | null
+  readonly health: RunHealth
+  readonly hasMoved: () => boolean
+  readonly onWaiting: (reason: string) => void
+  readonly onReady: () => void
+  /** The program has failed for good, so only a user can still make the machine ready. */
+  readonly onProgramFailure: () => void
+  readonly onMoveFailure: (reason: string) => void
+}
+
+export class RunChecks {
+  readonly #parts: RunChecksParts
+  readonly #ready: CheckLoop | null
+  readonly #service: CheckLoop | null
+  #isReady = false
+  #isQuoted = false
+  /** Its scripts have ended, so it serves sessions. */
+  #hasBooted = false
+  /** The last report for which the health check has begun or ended. */
+  #handled: ProgramReport | null = null
+
+  constructor(parts: RunChecksParts) {
+    this.#parts = parts
+    const { spec, program, health, run } = parts
+    const loopOf = (check: Check | null, onResult: CheckLoopParts['onResult']): CheckLoop | null =>
+      check && new CheckLoop(check, { env: spec.env, run, onResult })
+    this.#ready = loopOf(readyCheckOf(spec), (result, output) => this.#handleReady(result, output))
+    this.#service = loopOf(healthCheckOf(spec, program), (result, output) => health.setCheck(result, output))
+    if (this.#service !== null) health.setCheck({ state: 'starting', isPending: true }, '')
+  }
+
+  /** Handles that the scripts of the machine have ended. Returns false while it waits for `ready:`. */
+  booted(isRestored: boolean): boolean {
+    if (!this.#hasBooted) {
+      this.#hasBooted = true
+      this.#isReady = isRestored || this.#ready === null
+      if (!this.#isReady) this.#parts.onWaiting(readyNotice)
+      if (!this.#isReady) this.#ready?.start()
+      this.programChanged()
+    }
+    return this.#isReady
+  }
+
+  /** A paused program is checked, and so becomes unhealthy. */
+  programChanged(): void {
+    const { report } = this.#parts.health
+    if (!this.#hasBooted || report === null || this.#service === null) return
+    if (report.state !== 'running' && report.state !== 'paused') this.#service.stop()
+    else if (!this.#service.isRunning || report.restarts !== this.#handled?.restarts)
+      this.#parts.health.setCheck(this.#service.start(), '')
+    this.#handled = report
+  }
+
+  stop(): void {
+    this.#hasBooted = false
+    this.#ready?.stop()
+    this.#service?.stop()
+  }
+
+  #handleReady({ isPending, beganAt }: Health, output: string): void {
+    const { health, hasMoved, onReady, onWaiting, onProgramFailure, onMoveFailure } = this.#parts
+    const waitedMs = performance.now() - beganAt
+    const quoted = output === '' ? '' : `: ${output}`
+    if (!isPending) {
+      this.#isReady = true
+      onReady()
+    } else if (health.report?.state === 'exited' && health.report.exitStatus !== 0) onProgramFailure()
+    else if (waitedMs > movedReadyMs && hasMoved()) {
+      this.stop()
+      onMoveFailure(`ready did not end in ${movedReadyMs / 1_000} s${quoted}`)
+    } else if (waitedMs > slowReadyMs && !this.#isQuoted && output !== '') {
+      this.#isQuoted = true
+      onWaiting(readyNotice + quoted)
+    }
+  }
+}
