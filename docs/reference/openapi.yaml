@@ -6241,6 +6241,37 @@ components:
                           type: string
                           minLength: 1
                           maxLength: 32768
+                      dns:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                      dnsSearch:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                      dnsOptions:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                      localAliases:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: string
+                          minLength: 1
+                          maxLength: 512
+                      oneOff:
+                        type: boolean
+                        const: true
                     additionalProperties: false
                 additionalProperties: false
               click:
@@ -6270,6 +6301,9 @@ components:
                       type: string
                       minLength: 1
                       maxLength: 256
+                  toInternet:
+                    type: boolean
+                    const: true
                   enabled:
                     type: boolean
                 required:
@@ -6292,6 +6326,20 @@ components:
         hasOwnVolumes:
           type: boolean
           const: true
+        untouched:
+          maxItems: 5000
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 256
+        recreated:
+          maxItems: 5000
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 256
         hidesValues:
           type: boolean
           const: true

@@ -204,6 +204,7 @@ const topologyParts = {
             mode: z.enum(jetwayModes),
             bridge: z.string().max(15),
             ports: z.array(name).min(1).max(maxPublishedPorts).exactOptional(),
+            toInternet: z.literal(true).exactOptional(),
             enabled: z.boolean().exactOptional()
           })
           .exactOptional()
@@ -217,6 +218,8 @@ export const topology: z.ZodType<Topology> = z.strictObject({
   ...topologyParts,
   grantsBinds: z.literal(true).exactOptional(),
   hasOwnVolumes: z.literal(true).exactOptional(),
+  untouched: z.array(name).max(specLimits.entities).exactOptional(),
+  recreated: z.array(name).max(specLimits.entities).exactOptional(),
   hidesValues: z.literal(true).exactOptional(),
   labFolder: z.string().min(1).max(4_096).exactOptional(),
   ownLab: z.strictObject({ folder: z.string(), sources: z.array(z.string()) }).exactOptional(),

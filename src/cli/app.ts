@@ -49,6 +49,7 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   wait: async () => (await import('./verbs/wait.ts')).wait,
   upgrade: async () => (await import('./verbs/upgrade.ts')).upgrade,
   exec: async () => (await import('./verbs/exec.ts')).exec,
+  'one-off': async () => (await import('./verbs/one-off.ts')).oneOff,
   console: async () => (await import('./verbs/console.ts')).consoleVerb,
   cp: async () => (await import('./verbs/cp.ts')).cp,
   trace: async () => (await import('./verbs/trace.ts')).trace,

@@ -11,7 +11,7 @@ const topics: ReadonlyMap<string, readonly [title: string, verbs: string]> = new
   ],
   [
     'machines',
-    ['Use machines', 'exec console cp link nic stop start restart reset migrate checkpoint rollback']
+    ['Use machines', 'exec one-off console cp link nic stop start restart reset migrate checkpoint rollback']
   ],
   ['observing', ['See what happens', 'status show ui logs events top graph capture trace check']],
   [

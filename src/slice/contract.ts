@@ -25,6 +25,7 @@ import type { Acceleration } from '#core/spec/drivers.ts'
 import type { SpecLan } from '#core/spec/spec.ts'
 import type { WireEnd } from '#core/wires/wired-lans.ts'
 import type { KeyShare, SliceCounters, SliceEvent, SliceStatus, TrunkPathKind } from './status.ts'
+import type { ServiceName } from '#core/routing/service-names.ts'
 
 /** Version of this protocol; a slice refuses any other. */
 export const contractVersion = 1
@@ -144,6 +145,8 @@ export interface SliceSpec {
   readonly names: readonly { readonly name: string; readonly ip: string }[]
   /** The entities whose names have other addresses for some machines; absent: none. */
   readonly multihomed?: readonly Endpoint[]
+  /** Absent: the VIOLIN has no services of Compose. */
+  readonly serviceNames?: readonly ServiceName[]
   /** The graph for the entities with `computesRoutes`; absent: there are none. */
   readonly routeGraph?: RouteGraph
   /** The partitions and delays at each port, by `entity:nic`; absent: none. */

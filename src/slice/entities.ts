@@ -159,6 +159,7 @@ export class Entities {
     entities,
     names,
     multihomed = [],
+    serviceNames = [],
     routeGraph,
     paths = {},
     version,
@@ -170,6 +171,7 @@ export class Entities {
     | 'entities'
     | 'names'
     | 'multihomed'
+    | 'serviceNames'
     | 'routeGraph'
     | 'paths'
     | 'version'
@@ -181,9 +183,12 @@ export class Entities {
     this.#diskRule = diskRule ?? this.#diskRule
     this.#options.shared.diskRule = this.#diskRule
     this.#keptMiB = keptMiB ?? this.#keptMiB
-    const namesChanged = !isDeepEqual([this.#names.rows, this.#names.multihomed], [names, multihomed])
+    const namesChanged = !isDeepEqual(
+      [this.#names.rows, this.#names.multihomed, this.#names.serviceNames],
+      [names, multihomed, serviceNames]
+    )
     // Machines compare the lists by identity.
-    if (namesChanged) this.#names = new ReachableNames(names, multihomed)
+    if (namesChanged) this.#names = new ReachableNames(names, multihomed, serviceNames)
     if (namesChanged) this.#ports.addresses.configure({ version, names, multihomed })
     // Each router compares the graph, which is quick while it is the same object.
     if (!isDeepEqual(this.#routeGraph, routeGraph)) this.#routeGraph = routeGraph

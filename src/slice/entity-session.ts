@@ -8,6 +8,7 @@ import type { ProgramResult, RunOptions } from '#process/sessions/program-result
 import { type EntityEntry, isAlive, type MachineRun } from './entity-state.ts'
 import type { Hold } from './machines/hold.ts'
 import { launchCommand } from './machines/launch.ts'
+import { isOneOff } from '#core/spec/service-words.ts'
 
 /** Returns the function that serves a session over a stream. Throws ViolinError. */
 export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionRequest): (stream: Duplex) => void {
@@ -39,7 +40,8 @@ function commandOf({ spec, program }: MachineRun, request: SessionRequest): Sess
   const { user, asService, argv, terminal } = request
   if (user === undefined && asService !== true) return request
   const options = { user, hasTerminal: terminal !== undefined }
-  return { ...request, argv: launchCommand(spec, program(), argv.length > 0 ? argv : ['sh', '-l'], options) }
+  const usual = (isOneOff(spec) ? program()?.argv : undefined) ?? ['sh', '-l']
+  return { ...request, argv: launchCommand(spec, program(), argv.length > 0 ? argv : usual, options) }
 }
 
 /** Runs a check. Returns null if the machine stands still before or during that. Throws ViolinError. */

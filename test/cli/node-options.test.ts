@@ -14,7 +14,7 @@ writeFileSync(file, 'NODE_OPTIONS=--obeyed\n')
 const flag = `--env-file=${file}`
 
 test('Node reads no env file that the command line names', async () => {
-  refused(await bench.violin(['up', '--env-file', file]), 2, /--env-file/)
+  refused(await bench.violin(['list', '--env-file', file]), 2, /--env-file/)
   assert.equal((await bench.violin(['exec', 'net/a', 'echo', flag])).stdout, `${flag}\n`)
 })
 

@@ -58,7 +58,10 @@ export const groups: Readonly<Record<string, Group>> = {
     ]
   },
   imports: { sources: src('importer/ client/input/ client/lab-folder/ client/lifecycle/') },
-  compose: { sources: src('importer/formats/compose/ client/input/compose/ client/lab-folder/') },
+  compose: {
+    sources: src(`importer/formats/compose/ client/input/compose/ client/lab-folder/ cli/verbs/one-off.ts
+    slice/machines/name-server daemon/doors/internet.ts daemon/doors/pasta.ts`)
+  },
   faults: { sources: src('core/faults/ slice/forwarder/ports/port-paths.ts daemon/violins/path-faults.ts') },
   topologies: {
     sources: src('topology/ core/routing/ core/spec/ core/checks/ daemon/checks/ client/input/')

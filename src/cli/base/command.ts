@@ -52,7 +52,9 @@ export type FlagsOf<Flags> = {
 
 type ArgumentsOf<List> = List extends readonly unknown[]
   ? { [At in keyof List]: ValueOf<List[At]> | (List[At] extends Optional ? undefined : never) }
-  : [string, ...string[]]
+  : List extends { readonly minimum: 0 }
+    ? string[]
+    : [string, ...string[]]
 
 export function defineCommand<
   const Flags extends Readonly<Record<string, Flag>> = Record<never, never>,

@@ -15,7 +15,7 @@ import { isName, maxNameLength } from '#core/base/name.ts'
 import type { Argument, FlagsOf } from './command.ts'
 import type { Context } from './context.ts'
 
-type SwitchFlag = Readonly<{ kind: 'boolean'; optional: true; withNegated: false; brief: string }>
+export type SwitchFlag = Readonly<{ kind: 'boolean'; optional: true; withNegated: false; brief: string }>
 
 /** Returns a flag without a value. */
 export function switchFlag(brief: string): SwitchFlag {
@@ -134,25 +134,6 @@ export function topologySettings({
   driver
 }: FlagsOf<typeof topologyFlags>): Pick<ParseOptions, 'variables' | 'driver'> {
   return { variables: new Map(set), ...(driver === undefined ? {} : { driver }) }
-}
-
-export const composeFlags: { profile: ListFlag; envFile: ListFlag } = {
-  profile: listFlag('NAME', 'Turn on the services of a Compose profile'),
-  envFile: listFlag('FILE', 'Read the variables of a Compose file from FILE instead of .env')
-}
-
-/** As {@link topologySettings}. Compose has a variable for each of its flags. */
-export function projectSettings({
-  profile = [],
-  envFile = [],
-  set = [],
-  ...flags
-}: FlagsOf<typeof topologyFlags & typeof composeFlags>): ReturnType<typeof topologySettings> {
-  const lists = { COMPOSE_PROFILES: profile, COMPOSE_ENV_FILES: envFile.map((file) => resolve(file)) }
-  const own = Object.entries(lists).flatMap(([name, list]) =>
-    list.length === 0 ? [] : [[name, list.join()] as const]
-  )
-  return topologySettings({ ...flags, set: [...set, ...own] })
 }
 
 export const localFlag: { local: SwitchFlag } = { local: switchFlag('Run all machines on this host') }

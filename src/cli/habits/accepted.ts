@@ -10,6 +10,7 @@ export function standardArguments(args: readonly string[]): readonly string[] {
   const [verb = '', ...rest] = args
   if (verb === 'version' && rest.length === 0) return ['--version']
   if (verb === 'exec') return [verb, ...withEndOfFlags(rest)]
+  if (verb === 'one-off') return [verb, ...withServiceLast(rest)]
   if (verb === 'logs') return args.flatMap((arg) => (/^-n\d+$/.test(arg) ? ['-n', arg.slice(2)] : arg))
   if (verb === 'fault' && rest[0] === 'clock') return withOffsetLast(args)
   if (verb === 'daemon' && rest[0] === 'status') return rest
@@ -45,6 +46,18 @@ function withEndOfFlags(args: readonly string[], prefix: readonly string[] = [])
   return isOurEnd && prefix.length === 0 ? args : args.toSpliced(command, 0, '--', ...prefix)
 }
 
+const oneOffValueFlags = /^(?:-[feu]|--(?:file|env|user|profile|env-file|pull|set|driver|name|dir))$/
+
+/** As in Compose, all words after the service belong to the command. The machine is always removed, so `--rm` says nothing. */
+function withServiceLast(args: readonly string[]): readonly string[] {
+  const at = args.findIndex(
+    (arg, index) => !arg.startsWith('-') && !oneOffValueFlags.test(args[index - 1] ?? '')
+  )
+  if (at < 0) return args
+  const flags = args.slice(0, at).filter((arg) => !['--rm', '--', '-i', '-t', '-it'].includes(arg))
+  return [...flags, '--', args[at] as string, ...args.slice(args[at + 1] === '--' ? at + 2 : at + 1)]
+}
+
 /** Moves a negative offset behind `--`, because it looks like a flag. */
 function withOffsetLast(args: readonly string[]): readonly string[] {
   const at = args.findIndex((arg) => /^-\d/.test(arg))
@@ -66,6 +79,7 @@ function withoutFileFlags(args: readonly string[]): readonly string[] {
 function withoutFileFlag(args: readonly string[]): readonly string[] {
   const at = args.findIndex((arg) => arg === '--' || fileFlags.includes(arg.split('=')[0] as string))
   const [flag = '--', next = '--'] = at < 0 ? [] : args.slice(at)
-  if (flag.includes('=')) return args.with(at, flag.slice(flag.indexOf('=') + 1))
-  return flag === '--' || /^-./.test(next) ? args : args.toSpliced(at, 1)
+  // The file precedes the services.
+  if (flag.includes('=')) return [flag.slice(flag.indexOf('=') + 1), ...args.toSpliced(at, 1)]
+  return flag === '--' || /^-./.test(next) ? args : [next, ...args.toSpliced(at, 2)]
 }

@@ -7,13 +7,7 @@ import { printable } from '#core/base/printable.ts'
 import { isMachine, isNamespace } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { report, reportLine, reportParagraph } from '#terminal/print.ts'
-import {
-  type Argument,
-  type Command,
-  type CommandDocs,
-  defineCommand,
-  type FlagsOf
-} from '../base/command.ts'
+import { type Command, type CommandDocs, defineCommand, type FlagsOf } from '../base/command.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { noticeOnInterrupt } from '../base/interruption.ts'
 import { formatPlan } from '#client/base/plan-text.ts'
@@ -22,11 +16,8 @@ import {
   jsonFlag,
   labRootFlag,
   localFlag,
-  optionalArgument,
   pullFlag,
   topologyFlags,
-  composeFlags,
-  projectSettings,
   updateFlag,
   violinNameFlag,
   yesFlag
@@ -36,14 +27,17 @@ import { briefProgress } from '../host/brief-progress.ts'
 import { confirmPorts, outsideQuestion, writesQuestion } from '../host/confirm-access.ts'
 import { canAsk } from '../base/questions.ts'
 import { parseDuration } from '#client/base/duration.ts'
+import {
+  composeFlags,
+  projectSettings,
+  recreateFlag,
+  sourceArguments,
+  sourceUsage,
+  splitSource
+} from '../base/compose-flags.ts'
 
 /** Machines that an error names. */
 const maxNamed = 5
-
-export const fileArgument: Argument<string> & { readonly optional: true } = optionalArgument(
-  'FILE',
-  'Topology, lab, Compose file or - (default: the one here)'
-)
 
 const applyFlags = {
   wait: { kind: 'boolean', default: true, brief: 'Wait until all machines run' },
@@ -58,6 +52,7 @@ const applyFlags = {
   ...pullFlag,
   ...topologyFlags,
   ...composeFlags,
+  ...recreateFlag,
   ...localFlag,
   ...violinNameFlag,
   ...labRootFlag,
@@ -79,11 +74,11 @@ export const apply: Command = applyCommand({
 
 export function applyCommand(docs: CommandDocs, extra?: ExtraSteps): Command {
   return defineCommand({
-    docs,
+    docs: { ...docs, customUsage: [sourceUsage] },
     flags: applyFlags,
-    positional: [fileArgument],
-    async func(flags, file) {
-      const violin = await applyFile(this, flags, file, extra && (() => extra.setUp(this)))
+    positional: sourceArguments,
+    async func(flags, ...words) {
+      const violin = await applyFile(this, flags, words, extra && (() => extra.setUp(this)))
       if (flags.json !== true) await extra?.printSummary(this, violin)
     }
   })
@@ -107,9 +102,10 @@ async function applyFile(
     local,
     ...settings
   }: FlagsOf<typeof applyFlags>,
-  file: string | undefined,
+  words: readonly string[],
   setUp?: () => Promise<void>
 ): Promise<string> {
+  const { file, services } = splitSource(words)
   let settingUp: Promise<void> | undefined
   const asking = { dir: context.dir, source: file, yes, json }
   const prepared = await prepareApply(context, file, {
@@ -121,7 +117,7 @@ async function applyFile(
     update,
     timeoutMs: timeout,
     follow: (rows) => showProgress(rows, json, ''),
-    ...projectSettings(settings),
+    ...projectSettings(settings, services),
     confirmOutside: outsideQuestion(asking),
     confirmWrites: writesQuestion(asking),
     ...(setUp === undefined ? { buildImage: undefined } : { setUp: () => (settingUp ??= setUp()) })
@@ -172,7 +168,7 @@ async function* withKernelWarning(
  * has one of these machines, because CI checks a lab out anew for each run. Throws ViolinError `refused` for any other
  * VIOLIN, and if kept files would go to the trash.
  */
-async function confirmOtherLab({ service }: Context, request: PlanRequest): Promise<void> {
+export async function confirmOtherLab({ service }: Context, request: PlanRequest): Promise<void> {
   const clash = await findOtherLab(service, request)
   if (clash === null) return
   const { text, plan } = clash

@@ -4,31 +4,31 @@ import { printable } from '#core/base/printable.ts'
 import { print, printJson, printLine, reportLine, styled } from '#terminal/print.ts'
 import { type Command, defineCommand } from '../base/command.ts'
 import { formatPlan, formatWiring, isNew } from '#client/base/plan-text.ts'
-import { fileArgument } from './apply.ts'
+import { jsonFlag, labRootFlag, localFlag, violinNameFlag, topologyFlags, updateFlag } from '../base/flags.ts'
 import {
-  jsonFlag,
-  labRootFlag,
-  localFlag,
-  violinNameFlag,
-  topologyFlags,
   composeFlags,
   projectSettings,
-  updateFlag
-} from '../base/flags.ts'
+  recreateFlag,
+  sourceArguments,
+  sourceUsage,
+  splitSource
+} from '../base/compose-flags.ts'
 
 export const plan: Command = defineCommand({
-  docs: { brief: 'Show what `up` would change, and why' },
+  docs: { brief: 'Show what `up` would change, and why', customUsage: [sourceUsage] },
   flags: {
     ...updateFlag,
     ...topologyFlags,
     ...composeFlags,
+    ...recreateFlag,
     ...localFlag,
     ...violinNameFlag,
     ...labRootFlag,
     ...jsonFlag
   },
-  positional: [fileArgument],
-  async func({ json, update, name, labRoot, local, ...settings }, file) {
+  positional: sourceArguments,
+  async func({ json, update, name, labRoot, local, ...settings }, ...words) {
+    const { file, services } = splitSource(words)
     let outside: readonly string[] = []
     let written: readonly string[] = []
     const inherited: string[] = []
@@ -37,7 +37,7 @@ export const plan: Command = defineCommand({
       labRoot,
       local,
       update,
-      ...projectSettings(settings),
+      ...projectSettings(settings, services),
       confirmOutside: (_, paths) => Promise.resolve(void (outside = paths)),
       confirmWrites: (_, folders) => Promise.resolve(void (written = folders)),
       onInherited: (names) => inherited.push(...names)

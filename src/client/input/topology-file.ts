@@ -132,6 +132,7 @@ export async function readTopology(
       : file === '-'
         ? openInput(await readInput())
         : openTopology(file ?? defaultSource(), labRoot)
+  if (!('compose' in opened)) assertNoComposeOptions(options)
   const confirmOutside =
     typeof file === 'object' ? exceptOwnPaths(file, options.confirmOutside) : options.confirmOutside
   const settings = { ...(variables && { variables }), ...(driver && { driver }), ...(keep && { keep }) }
@@ -159,6 +160,17 @@ export async function readTopology(
   }
 }
 
+function assertNoComposeOptions({ choice, internet }: ComposeOptions): void {
+  if (internet === true)
+    throw new ViolinError('usage', '--internet is for Compose files', 'add a jetway: docs/guides/jetway.md')
+  if (choice !== undefined)
+    throw new ViolinError(
+      'usage',
+      'only a Compose file has services to choose',
+      'name one file, and nothing else'
+    )
+}
+
 const noImages: Pick<Service, 'images'> = { images: () => Promise.resolve([]) }
 
 /** The files that a program includes can come from other people, so their paths still need a yes. */
@@ -175,6 +187,13 @@ function exceptOwnPaths({ text, file, folder }: InlineTopology, confirm?: Confir
 function withoutArchives(opened: TopologyText): TopologyText {
   const { packFolder: _, ...listing } = opened
   return listing
+}
+
+/** Returns whether a path is a file, or a folder with a topology, a lab or a Compose file. */
+export function namesSource(path: string): boolean {
+  const info = statSync(path, { throwIfNoEntry: false })
+  if (info?.isDirectory() !== true) return info !== undefined || /\.(?:ya?ml|json)$/i.test(path)
+  return topologyFilesIn(path).length + labFilesIn(path).length > 0 || findComposeFile(path) !== null
 }
 
 /** Returns the source for a command without one: the topology of this folder, or else its Compose file. */

@@ -37,6 +37,7 @@ export type HostProgram =
   | 'nice'
   | 'nsenter'
   | 'openssl'
+  | 'pasta'
   | 'podman'
   | 'resolvectl'
   | 'qemu-img'
@@ -76,6 +77,7 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   nice: { name: 'coreutils' },
   nsenter: utilLinux,
   openssl: { name: 'openssl' },
+  pasta: { name: 'passt' },
   podman: { name: 'podman' },
   resolvectl: { name: 'systemd-resolved', pacman: 'systemd', apk: null },
   'qemu-img': { name: 'qemu-img', 'apt-get': 'qemu-utils', zypper: 'qemu-tools' },

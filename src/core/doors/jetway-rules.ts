@@ -5,6 +5,7 @@
  */
 import { carriedMark, chain, matching } from './exit-rules.ts'
 import { bypassMark } from './mesh-bypass.ts'
+import { notInternet } from '../networks/exits.ts'
 
 /**
  * Networks that never count as outside, whatever the routes: this network, loopback, link-local (with the metadata
@@ -111,6 +112,20 @@ export function namespaceRules(): string[] {
     'add rule inet jetway input ct state established,related accept',
     'add chain inet jetway postrouting { type nat hook postrouting priority 100; policy accept; }',
     `add rule inet jetway postrouting oifname "${out}" masquerade`
+  ]
+}
+
+/** Returns further rules for the namespace of `up --internet`. {@link hostNetworksCommand} fills their set. */
+export function internetRules(): string[] {
+  const { lan } = namespaceInterfaces
+  // A rejection lets a program fail at once.
+  const rejected = ['@own', `{ ${notInternet.ipv4.join(', ')} }`]
+  return [
+    'add set inet jetway own { type ipv4_addr; flags interval; auto-merge; }',
+    ...rejected.map(
+      (networks) => `insert rule inet jetway forward iifname "${lan}" ip daddr ${networks} reject`
+    ),
+    `add rule inet jetway input iifname "${lan}" meta l4proto { tcp, udp } th dport 53 accept`
   ]
 }
 

@@ -26,6 +26,8 @@ export interface Applied {
   readonly entities: readonly SpecEntity[]
   /** Those of the version that it replaces. */
   readonly formerEntities: readonly SpecEntity[]
+  /** These come from the record instead of the user's file, so they get no new grant. */
+  readonly untouched?: readonly string[] | undefined
 }
 
 /**
@@ -34,7 +36,7 @@ export interface Applied {
  */
 export function nextGrant(
   former: BindGrant,
-  { host, entities, formerEntities }: Applied,
+  { host, entities, formerEntities, untouched = [] }: Applied,
   grantsBinds: boolean,
   crypto: Crypto
 ): BindGrant {
@@ -48,8 +50,11 @@ export function nextGrant(
     const mounted = machine.hosts[0] === host ? boundFoldersOf(machine) : []
     return [...mounted, ...mirroredVolumesOf(machine)]
   }
+  const isChosen = (machine: SpecEntity): boolean =>
+    !untouched.includes(machine.name) || isGranted(former, machine, crypto)
   const machines = entities.filter(
-    (machine) => accessOf(machine).length > 0 && !mirroredVolumesOf(machine).some(isForeign)
+    (machine) =>
+      accessOf(machine).length > 0 && isChosen(machine) && !mirroredVolumesOf(machine).some(isForeign)
   )
   const folders = machines.flatMap(accessOf).map(({ folder, isReadOnly }) => ({ folder, isReadOnly }))
   const added = folders.find((one) => !isPermitted(one))

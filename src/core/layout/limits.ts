@@ -10,6 +10,7 @@ import { isAttached, isDevice } from './doors.ts'
 import { type NetnsPermission, netnsRefusal } from './own-namespaces.ts'
 import { type JailNeeds, needOfJail } from './without-jail.ts'
 import type { Mounting } from '../spec/volumes.ts'
+import { isOwnJetway } from '../spec/own-jetways.ts'
 
 /** Limits that the operator sets for this host and for individual owners. */
 export interface Limits {
@@ -224,13 +225,14 @@ function permissionOf(claim: Owner, { jetways }: Pick<Limits, 'jetways'>): Permi
 }
 
 /**
- * Returns why a jetway stays closed on this host; null: it may be open. Published ports need no permission, because a
- * host opens only those of its own owner (src/daemon/doors/doors.ts). The other owners of a shared VIOLIN could choose
- * the ports, so they need one.
+ * Returns why a jetway stays closed on this host; null: it may be open. Published ports and `--internet` need no permission,
+ * because a host opens only those of its own owner (src/daemon/doors/doors.ts). The other owners of a shared VIOLIN could
+ * use them, so they need one.
  */
-function jetwayRefusal(claim: Owners, { mode, bridge }: Jetway, limits: Limits): string | null {
+function jetwayRefusal(claim: Owners, jetway: Jetway, limits: Limits): string | null {
+  const { mode, bridge } = jetway
   const refusal = `the operator of this host allows ${describeOwner(claim)} no jetway`
-  if (mode === 'ports')
+  if (isOwnJetway(jetway))
     return (claim.others ?? []).every((owner) => permissionOf(owner, limits) !== null) ? null : refusal
   const permission = jetwayPermissionOf(claim, limits)
   if (permission === null) return refusal

@@ -23,7 +23,8 @@ export function withFreshRoots(spec: Spec, topology: Topology, previous: Spec | 
       if (!hasMounts(former) && hasMounts(entity)) assertNoCheckpoint(spec, entity.name)
       return entity.volumes === undefined ? { ...entity, keptUntilChange: true } : entity
     }
-    if (!isChanged(former, entity)) return { ...entity, keptUntilChange: true }
+    const isRecreated = topology.recreated?.includes(entity.name) === true
+    if (!isRecreated && !isChanged(former, entity)) return { ...entity, keptUntilChange: true }
     const { keptOn: _, rollback: __, ...fresh } = entity
     return { ...fresh, keptSince: nextVersion, keptUntilChange: true }
   })

@@ -24,6 +24,7 @@ import type { Spec, SpecEntity, Topology } from '../spec/spec.ts'
 import { withFileSets } from '../spec/stored-files.ts'
 import { expectedRunner, withMoveSources, withoutOutdatedSpares } from '../run/claims.ts'
 import { type Change, type Keeper, planChanges, startedBy, withFormerRoots } from './plan.ts'
+import { withFormerPower } from './untouched.ts'
 
 export interface SpecRequest {
   readonly topology: Topology
@@ -77,7 +78,7 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
   }
   const placement = topology.among ? placeWhole(topology.among, hosts, former, placeOn) : placeOn(hosts)
   const resolved = resolveTopology(wanted, placement, former, request.images, idleVolumes)
-  const renewed = withFreshRoots(resolved, wanted, former, runs)
+  const renewed = withFreshRoots(withFormerPower(resolved, topology, former), wanted, former, runs)
   const carried = withCarriedFiles(renewed, placement.entities, request)
   const loaded = withBoundDns(withBoundAccess(carried, former), former)
   const isCarried = (before: SpecEntity, after: SpecEntity): boolean =>

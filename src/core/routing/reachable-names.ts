@@ -11,6 +11,7 @@ import { entitiesOn } from '../spec/lan-index.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
 import { isImported } from '../spec/stored-files.ts'
 import { isIpv6, selfAssigned, withoutPrefixLength } from '../layout/addresses.ts'
+import { type ServiceName, withServiceNames } from './service-names.ts'
 
 export interface NameRow {
   readonly name: string
@@ -74,6 +75,7 @@ export class ReachableNames {
   /** The rows with the first addresses. */
   readonly rows: readonly NameRow[]
   readonly multihomed: readonly Endpoint[]
+  readonly serviceNames: readonly ServiceName[]
   readonly #routers: readonly Endpoint[]
   /** The addresses of routers, each as `LAN ADDRESS`. */
   readonly #routerAddresses: ReadonlySet<string>
@@ -84,8 +86,13 @@ export class ReachableNames {
   /** Results of `rowsFor`, by the facts on which they depend. */
   readonly #views = new Map<string, readonly NameRow[]>()
 
-  constructor(rows: readonly NameRow[], multihomed: readonly Endpoint[]) {
+  constructor(
+    rows: readonly NameRow[],
+    multihomed: readonly Endpoint[],
+    serviceNames: readonly ServiceName[] = []
+  ) {
     this.rows = rows
+    this.serviceNames = serviceNames
     this.multihomed = multihomed
     this.#routers = multihomed.filter(({ isRouter }) => isRouter)
     const nics = this.#routers.flatMap((router) => router.nics)
@@ -99,10 +106,15 @@ export class ReachableNames {
     const nics = asker.nics.map((nic) => ({ ...nic, ips: nic.ips.map(isIpv6) }))
     const key = JSON.stringify([asker.isRouter, asker.setsRoutes, asker.gateways, nics])
     const view = this.#views.getOrInsertComputed(key, () => this.#viewOf(asker))
-    const own = machine.container?.service?.hosts
-    return own === undefined
-      ? view
-      : this.#views.getOrInsertComputed(JSON.stringify([key, own]), () => withOwnRows(view, own))
+    const { service } = machine.container ?? {}
+    if (service === undefined) return view
+    const { hosts = [] } = service
+    const lans = machine.nics.map(({ lan }) => lan)
+    // Through a router, a service also reaches those of other vLANs.
+    const isRouted = lans.some((lan) => entitiesOn(this.#routers, lan).length > 0)
+    return this.#views.getOrInsertComputed(JSON.stringify([key, hosts]), () =>
+      withOwnRows(isRouted ? view : withServiceNames(view, this.serviceNames, lans), hosts)
+    )
   }
 
   #viewOf(asker: Endpoint): readonly NameRow[] {

@@ -23,6 +23,8 @@ import { type RouteGraph, routeGraphOf } from '../layout/shortest-paths.ts'
 import { type Endpoint, multihomedOf } from '../routing/reachable-names.ts'
 import type { Spec, SpecEntity, SpecLan, SpecNic } from '../spec/spec.ts'
 import { canBeWire, endsOf, type WireEnd } from '../wires/wired-lans.ts'
+import { type ServiceName, serviceNamesOf } from '../routing/service-names.ts'
+import { isService } from '../spec/service-words.ts'
 
 export interface DesiredViolin {
   readonly violin: ViolinId
@@ -58,6 +60,7 @@ export interface LocalPart {
   readonly entities: readonly (GeneratedMachine & { readonly claim: number })[]
   readonly names: readonly { readonly name: string; readonly ip: string }[]
   readonly multihomed?: readonly Endpoint[]
+  readonly serviceNames?: readonly ServiceName[]
   readonly routeGraph?: RouteGraph
   readonly paths?: Readonly<Record<string, PortPaths>>
   readonly peers: readonly HostId[]
@@ -157,6 +160,7 @@ export function localPart(
     entities,
     names: hostsRowsOf(spec),
     multihomed: multihomedOf(spec),
+    ...(spec.entities.some(isService) && { serviceNames: serviceNamesOf(spec) }),
     ...(entities.some((one) => one.computesRoutes) && { routeGraph: routeGraphOf(spec.lans, spec.entities) }),
     ...(rulesOf(spec).length > 0 && { paths: pathTables(spec, macOf, (name) => claims.has(name)).tables }),
     peers: [...peers].toSorted(),

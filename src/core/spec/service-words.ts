@@ -44,6 +44,14 @@ export interface ServiceSettings {
   readonly capAdd?: readonly string[]
   /** The variables whose names `env:` does not accept, each as `NAME=VALUE`. */
   readonly env?: readonly string[]
+  /** The servers for names outside of the VIOLIN; absent: those of the jetway to the Internet. */
+  readonly dns?: readonly string[]
+  readonly dnsSearch?: readonly string[]
+  readonly dnsOptions?: readonly string[]
+  /** The aliases that exist only on some vLANs, each as `ALIAS=LAN`. */
+  readonly localAliases?: readonly string[]
+  /** The program runs only in a session without a command, which has its input and output. */
+  readonly oneOff?: true
 }
 
 const format = recordFormats.services
@@ -156,7 +164,27 @@ export const serviceWords: Words<ServiceSettings> = {
     }),
     brief: 'Variables whose names `env:` does not accept, each as NAME=VALUE',
     format
-  }
+  },
+  dns: {
+    type: list(text(isAddress, 'is not an address')),
+    brief: 'Name servers for names outside of the VIOLIN',
+    format
+  },
+  dnsSearch: { type: list(text(isLongAlias, 'is not a domain')), brief: 'Search domains', format },
+  dnsOptions: {
+    type: list(text((option) => /^[\w:-]+$/.test(option), 'is not an option of resolv.conf')),
+    brief: 'Options of resolv.conf',
+    format
+  },
+  localAliases: {
+    type: list({
+      ...text((row) => /^[\w.-]+=[\w-]+$/.test(row), 'is not an alias with a vLAN: write it as ALIAS=LAN'),
+      maxLength: 512
+    }),
+    brief: 'Aliases that other services know only on some vLANs, each as ALIAS=LAN',
+    format
+  },
+  oneOff: { type: { kind: 'flag' }, brief: 'The program runs only for `violin one-off`', format }
 }
 
 interface Machine {
@@ -165,6 +193,10 @@ interface Machine {
 
 export function isService({ container }: Machine): boolean {
   return container?.service !== undefined
+}
+
+export function isOneOff({ container }: Machine): boolean {
+  return container?.service?.oneOff === true
 }
 
 /** Returns the time for the program of a machine to end after its stop signal. */

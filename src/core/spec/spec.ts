@@ -61,6 +61,8 @@ export interface Jetway {
   readonly bridge: string
   /** For mode `ports`: each as in published-port.ts. */
   readonly ports?: readonly string[]
+  /** For mode `nat`, from `up --internet`: it reaches only the Internet, resolves names, and needs no permission of the operator. */
+  readonly toInternet?: true
   /** Whether the owner wants the jetway open. */
   readonly enabled: boolean
 }
@@ -207,6 +209,10 @@ export interface Topology extends ViolinWords {
   readonly hasOwnVolumes?: true
   /** The user of the applying host permits its binds. A topology that a daemon returns never has this field. */
   readonly grantsBinds?: true
+  /** In a request: these entities stay as they are, with their images, and even if they have failed or are stopped. */
+  readonly untouched?: readonly string[]
+  /** In a request: these machines restart as if they had changed. */
+  readonly recreated?: readonly string[]
   /** For a lab of another tool: its folder on the host that applies it. */
   readonly labFolder?: string
   /**

@@ -3,9 +3,9 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { isIpv6 } from '#core/layout/addresses.ts'
-import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
+import { openSocketIn } from '#syscalls/jails/in-network.ts'
 import { type Ip, parseIp } from '#syscalls/sockets/socket-address.ts'
-import { openBoundSocket } from '#syscalls/sockets/socket.ts'
+import { bindSocket, openSocket } from '#syscalls/sockets/socket.ts'
 import { respond, type Sources, type Transport } from './answers.ts'
 import { onMessages, writeMessage } from './stream.ts'
 
@@ -38,8 +38,10 @@ export interface DnsServer {
 export async function startDnsServer(options: DnsServerOptions): Promise<DnsServer> {
   const { address, port, namespace, device } = options
   const open = (transport: Transport): number => {
-    const bind = (): number => openBoundSocket(transport, parseIp(address) as Ip, port, device)
-    return namespace === undefined ? bind() : inNetworkNamespaceFd(namespace, bind)
+    const ipv6 = isIpv6(address)
+    const socket =
+      namespace === undefined ? openSocket(transport, ipv6) : openSocketIn(namespace, transport, ipv6)
+    return bindSocket(socket, transport, parseIp(address) as Ip, port, device)
   }
   const udp = serveUdp(open('udp'), options)
   try {

@@ -47,6 +47,8 @@ import { Lease } from './lease.ts'
 import { openNat } from './nat.ts'
 import { assertPortsFree, findFreePort, openPorts, probePort, publishedPorts } from './ports.ts'
 import { ipJson } from './tools.ts'
+import { isOwnJetway } from '#core/spec/own-jetways.ts'
+import { openInternet } from './internet.ts'
 
 type Wanted = Extract<SliceEvent, { kind: 'tap-wanted' }>
 
@@ -147,13 +149,13 @@ export class Doors {
 
   /**
    * Returns whether this host may run an entity. An attached entity must be reserved on a host that is not revoked, and a
-   * jetway must be open. Only this host's owner can publish ports or name interfaces here. A device needs an open
+   * jetway must be open. Only this host's owner can have own jetways or name interfaces here. A device needs an open
    * portal. Other entities may always run.
    */
   mayRun(violin: ViolinView, entity: SpecEntity): boolean {
     if (isMachine(entity)) return true
     if (isDevice(entity)) return this.#parts.portals?.().isPermitted(violin.id) === true
-    const needsOwner = entity.jetway?.mode === 'ports' || hostInterfaceOf(entity) !== undefined
+    const needsOwner = isOwnJetway(entity.jetway) || hostInterfaceOf(entity) !== undefined
     const { self, records } = this.#parts
     if (needsOwner && (!violin.ownerHosts.includes(self) || records.consents.isWithheld(violin))) return false
     if (isAttached(entity)) return this.isReserved(violin.id, entity.name) && !this.#parts.isRevoked()
@@ -378,7 +380,7 @@ export class Doors {
     const isPermitted =
       isPlacedHere &&
       this.mayRun(view, entity) &&
-      (entity.jetway === undefined || entity.jetway.mode === 'ports' || reach !== undefined) &&
+      (entity.jetway === undefined || isOwnJetway(entity.jetway) || reach !== undefined) &&
       (hostInterfaceOf(entity) === undefined || reach?.includes('host') === true)
     return isPermitted && lan !== undefined ? { entity, lan } : null
   }
@@ -494,5 +496,8 @@ function openDoor(plan: DoorPlan, randomNumber: number): Promise<Door> {
   if (mode === 'ports') return openPorts(plan)
   const name = hostInterfaceOf(plan.entity)
   if (name !== undefined) return openHostInterface(plan, name)
-  return mode === 'nat' ? openNat(plan, randomNumber) : openBridge(plan)
+  if (mode === 'bridge') return openBridge(plan)
+  return plan.entity.jetway?.toInternet === true
+    ? openInternet(plan, randomNumber)
+    : openNat(plan, randomNumber)
 }

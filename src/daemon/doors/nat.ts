@@ -33,7 +33,15 @@ import { ip, ipJson, namespacePath, nft, setSysctl } from './tools.ts'
 
 const defaultRoutes = z.array(z.object({ dev: z.string() }))
 
-type NatPlan = Pick<DoorPlan, 'device' | 'mac' | 'mtu' | 'offload' | 'reach' | 'firewalls' | 'onBlocked'> & {
+/** A door with a network namespace of its own, which is open as long as the door. */
+export interface NatDoor extends Door {
+  readonly namespace: number
+}
+
+export type NatPlan = Pick<
+  DoorPlan,
+  'device' | 'mac' | 'mtu' | 'offload' | 'reach' | 'firewalls' | 'onBlocked'
+> & {
   readonly entity: Pick<DoorPlan['entity'], 'nics' | 'routes'>
 }
 
@@ -41,7 +49,7 @@ type NatPlan = Pick<DoorPlan, 'device' | 'mac' | 'mtu' | 'offload' | 'reach' | '
  * Opens the jetway. Throws ViolinError `refused` if this host has no default route or IP forwarding is disabled;
  * SyscallError.
  */
-export async function openNat(plan: NatPlan, randomNumber: number): Promise<Door> {
+export async function openNat(plan: NatPlan, randomNumber: number): Promise<NatDoor> {
   const { device, reach } = plan
   await assertForwarding()
   const transit = await freeTransit(randomNumber)
@@ -74,7 +82,8 @@ export async function openNat(plan: NatPlan, randomNumber: number): Promise<Door
     )
     const checkAddress = async (): Promise<void> =>
       reportFrom('address')(await lostAddressReason(device, [transit.host]))
-    return natDoor({ tap, device, table, namespace, transit, updateOwnNetworks, checkAddress, unwatch })
+    const door = natDoor({ tap, device, table, namespace, transit, updateOwnNetworks, checkAddress, unwatch })
+    return { ...door, namespace }
   } catch (error: unknown) {
     if (tap !== null) close(tap)
     closeSync(namespace)
@@ -112,11 +121,7 @@ export async function testNat(): Promise<string> {
 
 /** Sets up the namespace and its end of the link to the host; returns the TAP's descriptor. */
 async function configureNamespace(plan: NatPlan, namespace: number, transit: TransitLink): Promise<number> {
-  const { entity } = plan
-  const { lan, out } = namespaceInterfaces
-  // Only IPv4 is translated.
-  const addresses = entity.nics.flatMap(({ ips }) => ips).filter((one) => !isIpv6(one))
-  const routes = entity.routes.filter(({ via }) => !isIpv6(via))
+  const { out } = namespaceInterfaces
   await nft(namespaceRules(), namespace)
   setSysctl('ipv6/conf/default/disable_ipv6', '1', namespace)
   setSysctl('ipv4/ip_forward', '1', namespace)
@@ -131,9 +136,7 @@ async function configureNamespace(plan: NatPlan, namespace: number, transit: Tra
         `address add ${transit.inner}/${transitPrefixLength} dev ${out}`,
         `link set ${out} up`,
         `route add default via ${transit.host}`,
-        ...addresses.map((address) => `address add ${address} dev ${lan}`),
-        `link set ${lan} up`,
-        ...routes.map(({ to, via }) => `route add ${to} via ${via} dev ${lan}`)
+        ...lanCommands(plan.entity)
       ],
       namespace
     )
@@ -142,6 +145,17 @@ async function configureNamespace(plan: NatPlan, namespace: number, transit: Tra
     close(tap)
     throw error
   }
+}
+
+/** Returns the commands of `ip` for the TAP of the vLAN. Only IPv4 is translated. */
+export function lanCommands({ nics, routes }: NatPlan['entity']): string[] {
+  const { lan } = namespaceInterfaces
+  const addresses = nics.flatMap(({ ips }) => ips).filter((one) => !isIpv6(one))
+  return [
+    ...addresses.map((address) => `address add ${address} dev ${lan}`),
+    `link set ${lan} up`,
+    ...routes.filter(({ via }) => !isIpv6(via)).map(({ to, via }) => `route add ${to} via ${via} dev ${lan}`)
+  ]
 }
 
 /** Sets up the host's end of the link. */
@@ -185,7 +199,8 @@ function natDoor(parts: NatParts): Door {
   })
 }
 
-export async function assertForwarding(): Promise<void> {
+/** Returns the interface of the default route. Throws ViolinError `refused`. */
+export async function defaultDevice(): Promise<string> {
   const [route] = defaultRoutes.parse(await ipJson('-4', 'route', 'show', 'default'))
   if (route === undefined)
     throw new ViolinError(
@@ -193,12 +208,13 @@ export async function assertForwarding(): Promise<void> {
       'this host has no default route',
       'add one: ip route add default via GATEWAY'
     )
-  if (readFileSync(`/proc/sys/net/ipv4/conf/${route.dev}/forwarding`, 'latin1').trim() === '1') return
-  throw new ViolinError(
-    'refused',
-    `IP forwarding is disabled on this host (${route.dev})`,
-    'enable it: sysctl -w net.ipv4.ip_forward=1'
-  )
+  return route.dev
+}
+
+export async function assertForwarding(remedy = 'enable it: sysctl -w net.ipv4.ip_forward=1'): Promise<void> {
+  const device = await defaultDevice()
+  if (readFileSync(`/proc/sys/net/ipv4/conf/${device}/forwarding`, 'latin1').trim() === '1') return
+  throw new ViolinError('refused', `IP forwarding is disabled on this host (${device})`, remedy)
 }
 
 /** Returns unused addresses for the link between a jetway and this host. Tries candidates from number `randomNumber` on. */

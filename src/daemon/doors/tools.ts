@@ -1,12 +1,13 @@
 /** Runs programs that set up interfaces and packet filters: iproute2, nftables, conntrack. */
 import { addAbortListener } from 'node:events'
-import { accessSync, constants, existsSync, writeFileSync } from 'node:fs'
+import { accessSync, closeSync, constants, existsSync, writeFileSync } from 'node:fs'
 import * as z from 'zod'
 import { doctorRemedy, ViolinError } from '#core/base/errors.ts'
 import { whenEnded } from '#process/children.ts'
 import { programPath } from '#process/programs.ts'
 import { run as runTool, spawn } from '#process/spawn.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
+import { openUserNamespace } from '#syscalls/namespace-owner.ts'
 
 /** Time limit of these programs, which all finish quickly. */
 export const commandMs = 10_000
@@ -148,9 +149,16 @@ async function runBatch(
 }
 
 /** Runs a program in a network namespace (null: this host's), and returns its output. Throws ViolinError. */
-export function runIn(namespace: number | null, argv: readonly string[], input = ''): Promise<string> {
-  const enter = namespace === null ? [] : [programPath('nsenter'), `--net=${namespacePath(namespace)}`, '--']
-  return run([...enter, ...argv], input)
+export async function runIn(namespace: number | null, argv: readonly string[], input = ''): Promise<string> {
+  if (namespace === null) return run(argv, input)
+  using descriptors = new DisposableStack()
+  const enter = [programPath('nsenter'), `--net=${namespacePath(namespace)}`]
+  // An ordinary user has the rights only in the user namespace that owns it.
+  if (process.getuid?.() !== 0) {
+    const users = descriptors.adopt(openUserNamespace(namespace), closeSync)
+    enter.push(`--user=${namespacePath(users)}`, '--preserve-credentials')
+  }
+  return await run([...enter, '--', ...argv], input)
 }
 
 /** Runs a program to its end and returns its output. Throws ViolinError `internal`, `tool-missing`. */

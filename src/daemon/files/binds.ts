@@ -45,12 +45,17 @@ export class Binds {
   /** Returns the grant that this host's `up` of a topology gives. `spec` has all files. Throws ViolinError `refused`. */
   grantFor(
     violin: ViolinView | null,
-    { grantsBinds, hasOwnVolumes }: Topology,
+    { grantsBinds, hasOwnVolumes, untouched }: Topology,
     { entities }: Spec
   ): BindGrant {
     const grant = nextGrant(
       this.#grantOf(violin?.id),
-      { host: this.#parts.host.identity.id, entities, formerEntities: violin?.spec?.entities ?? [] },
+      {
+        host: this.#parts.host.identity.id,
+        entities,
+        formerEntities: violin?.spec?.entities ?? [],
+        untouched
+      },
       grantsBinds === true && hasOwnVolumes !== true,
       crypto
     )

@@ -40,6 +40,7 @@ import { entityState, type StatusMap, switchOf } from '../status/show.ts'
 import type { Violins } from '../status/violins.ts'
 import type { Sessions } from '../violins/sessions.ts'
 import { Watches } from './watches.ts'
+import { serviceNamesOf } from '#core/routing/service-names.ts'
 
 /** Most hosts that a trace watches: each needs a connection. */
 const maxTraceHosts = 256
@@ -96,7 +97,9 @@ export async function observeProbe(
   const known = { name: violin.name, ports: portsByMac(violin, statuses, from) }
   const sender = findSender(violin, from, statuses, 'send a probe')
   const spec = violin.spec as Spec
-  const rows = new ReachableNames(hostsRowsOf(spec), multihomedOf(spec)).rowsFor(sender.entity)
+  const rows = new ReachableNames(hostsRowsOf(spec), multihomedOf(spec), serviceNamesOf(spec)).rowsFor(
+    sender.entity
+  )
   const target = chooseTarget(known, from, request.to, request.ipv6 === true, rows)
   lastMark = (lastMark % 255) + 1
   const kind = tcp === undefined ? { mark: lastMark } : { mark: 'tcp' as const, tcp }

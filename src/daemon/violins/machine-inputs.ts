@@ -61,12 +61,12 @@ export class MachineInputs {
 }
 
 /** Returns the reading of each machine for which a request has an input. */
-export function readingsOf({ inputs, entities }: Topology): Map<string, Reading> {
+export function readingsOf({ inputs, entities, untouched = [] }: Topology): Map<string, Reading> {
   const entries = new Map(entities.map((entity) => [entity.name, entity]))
   return new Map(
     inputs?.machines.flatMap(({ name, own, common }) => {
       const entry = entries.get(name)
-      if (entry === undefined) return []
+      if (entry === undefined || untouched.includes(name)) return []
       // An edit of a neighbour can change the addresses of a machine, and its script with them.
       const nics = entry.nics.map((nic) => [nic.name, nic.lan, nic.ip, nic.ipv6])
       const reading = {

@@ -60,6 +60,9 @@ import type { Violins } from '../status/violins.ts'
 import { lastResortWarnings, leftOutNotes, withChosenHosts } from '#core/layout/placement/unchosen-hosts.ts'
 import type { DistortedLinks } from '#core/wires/distorted-links.ts'
 import type { Volumes } from './volumes.ts'
+import { isOwnJetway } from '#core/spec/own-jetways.ts'
+import { withFormerImages } from '#core/plan/untouched.ts'
+import { assertCanReachInternet } from '../doors/internet.ts'
 
 /**
  * Functions that throw ViolinError `refused` for a file that machines of a driver cannot receive. Null: they accept any
@@ -127,6 +130,7 @@ export class Planner {
     if (tooLarge !== null) throw new ViolinError('too-large', tooLarge, sizeRemedy)
     if (topology.entities.some(({ jetway }) => jetway?.mode === 'ports'))
       assertCanPublishPorts(this.#parts.host)
+    if (topology.entities.some(({ jetway }) => jetway?.toInternet === true)) await assertCanReachInternet()
     const optional = topology.entities.filter((one) => one.optional === true)
     if (optional.length === 0) return this.#resolve(opened, existing, update)
     const problems = new Map<string, string>()
@@ -213,7 +217,7 @@ export class Planner {
     const hosts = await this.#placementHosts(topology, existing, update)
     const running = existing && this.#parts.images.topologyFiles.specOf(existing)
     const formerSpec = running && withoutWaiting(running)
-    const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
+    const completeTopology = withGuests(this.#publishHere(withFormerImages(topology, formerSpec)), formerSpec)
     const images = await this.#parts.images.findByName(topology.entities.map(({ image }) => image))
     const programs = this.#parts.images.programsOf(topology.entities, images)
     const entries = withInits(withPlainImages(topology, programs, []), programs, [])
@@ -364,11 +368,11 @@ export class Planner {
       : [`${violin.name} also belongs to ${others.join(', ')}; the file replaces their earlier changes`]
   }
 
-  /** Places the jetways that publish ports or name an interface, and optional ones, on this host. */
+  /** Places own jetways, those that name an interface, and optional ones on this host. */
   #publishHere(topology: Topology): Topology {
     const on = this.#parts.host.identity.id
     const entities = topology.entities.map((entity) =>
-      entity.jetway?.mode === 'ports' || hostInterfaceOf(entity) !== undefined || entity.optional === true
+      isOwnJetway(entity.jetway) || hostInterfaceOf(entity) !== undefined || entity.optional === true
         ? { ...entity, on }
         : entity
     )

@@ -46,6 +46,7 @@ import {
 import { draftVersion } from './version-draft.ts'
 import { type BindGrant, noGrant } from '#core/files/bind-grants.ts'
 import type { Binds } from '../files/binds.ts'
+import { withFormerPower } from '#core/plan/untouched.ts'
 
 /**
  * Maximum number of other members that keep the deletion of a VIOLIN when its owner leaves the mesh. They pass the
@@ -207,7 +208,15 @@ export class Topologies {
           : 'it gets this version when it is reachable again'
       yield { kind: 'warning', text: `${name} ${why}: ${later}` }
     }
-    const goal = { kind: 'all', away, onWork: (isWorking: boolean) => limit.setWorking(isWorking) } as const
+    const ignored = new Map([
+      ...away,
+      ...(topology.untouched ?? []).map((name) => [name, 'untouched'] as const)
+    ])
+    const goal = {
+      kind: 'all',
+      away: ignored,
+      onWork: (isWorking: boolean) => limit.setWorking(isWorking)
+    } as const
     const untilRunning = (version = violin) =>
       this.#parts.waiting.waitUntilRunning(version, goal, deadline, timeoutMs)
     const renewed = update ? await hostsToRenew(this.#parts, violin) : []
@@ -314,10 +323,14 @@ export class Topologies {
         ? []
         : spec.entities.map((entity) => [entity.name, entityState(existing, entity, statuses)])
     )
+    const { untouched = [], recreated = [] } = topology
     const starting = new Set(startedBy(changes))
     const entities = spec.entities.map((entity): SpecEntity => {
-      if (existing === null) return entity
-      const retried = withRetry(existing, entity, statuses)
+      if (existing === null || untouched.includes(entity.name)) return entity
+      const mustRestart = recreated.includes(entity.name) && !starting.has(entity.name)
+      const retried = mustRestart
+        ? { ...entity, generation: entity.generation + 1 }
+        : withRetry(existing, entity, statuses)
       const hasEnded = isService(entity) && states.get(entity.name)?.program?.state === 'exited'
       if (retried !== entity || hasEnded) starting.add(entity.name)
       return starting.has(entity.name) ? withNextStart(retried) : retried
@@ -327,12 +340,9 @@ export class Topologies {
       const state = states.get(name)
       return machine !== undefined && state !== undefined && meets(machine, state, condition)
     }
-    return withStartOrder({ ...spec, entities }, topology, {
-      former: existing?.spec ?? null,
-      starting,
-      away,
-      isMet
-    })
+    const former = existing?.spec ?? null
+    const ordered = withStartOrder({ ...spec, entities }, topology, { former, starting, away, isMet })
+    return withFormerPower(ordered, topology, former)
   }
 
   async #resolve(opened: OpenedTopology, update: Update): Promise<Tried> {

@@ -4,13 +4,14 @@ import { programStatePath as statePath, reportsPath } from '#core/routing/config
 import { outputPipe } from '#core/run/machine-output.ts'
 import { isNamespace } from '#core/spec/drivers.ts'
 import { namesProgram } from '#core/spec/programs.ts'
-import { isService, stopGraceMs } from '#core/spec/service-words.ts'
+import { isOneOff, isService, stopGraceMs } from '#core/spec/service-words.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { provenSeconds } from '#core/status/program.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsOf } from '#images/layout.ts'
 import { readShellFile } from '#process/shell-file.ts'
 import { launchFunction } from './launch.ts'
+import { nameServerFile } from './name-server.ts'
 
 /** Time for the program to react to a fault. */
 export const faultMs = 10_000
@@ -87,8 +88,10 @@ export function programScript(entity: SpecEntity, program: ImageProgram): string
   const lines = [
     `#!${tools}/sh`,
     launchFunction(entity, program),
-    `exec_program() { launch ${program.argv.map(quote).join(' ')}; }`,
-    ['prepare() { :', ...settingLines(entity), '}'].join('\n'),
+    isOneOff(entity)
+      ? `exec_program() { exec ${tools}/sleep ${2 ** 31 - 1}; }`
+      : `exec_program() { launch ${program.argv.map(quote).join(' ')}; }`,
+    ['prepare() { :', ...settingLines(entity), ...nameServerLines(entity), '}'].join('\n'),
     script,
     ...healthLines(tools, program.health)
   ]
@@ -101,6 +104,10 @@ function settingLines({ container }: SpecEntity): string[] {
     const write = `echo ${quote(value)} >/proc/sys/${name.replaceAll('.', '/')}`
     return `(${write}) 2>/dev/null || echo ${quote(`its kernel refuses ${name}=${value}`)}`
   })
+}
+
+function nameServerLines(entity: SpecEntity): string[] {
+  return isService(entity) ? [`${nameServerFile(entity).path} </dev/null >/dev/null 2>&1`] : []
 }
 
 /** Returns the lines that wait for a health check while the process `$id` runs. */

@@ -36,7 +36,18 @@ export function socketArguments(
  * only from that interface and from this host itself. Throws SyscallError.
  */
 export function openBoundSocket(protocol: keyof typeof types, ip: Ip, port: number, device?: string): number {
-  return prepareDescriptor(openSocket(protocol, typeof ip === 'string'), (fd) => {
+  return bindSocket(openSocket(protocol, typeof ip === 'string'), protocol, ip, port, device)
+}
+
+/** As {@link openBoundSocket}, for a new socket of any namespace. It closes the socket if it fails. */
+export function bindSocket(
+  socket: number,
+  protocol: keyof typeof types,
+  ip: Ip,
+  port: number,
+  device?: string
+): number {
+  return prepareDescriptor(socket, (fd) => {
     // Connections of an earlier process may still be in TIME-WAIT.
     if (protocol === 'tcp') setOption(fd, SO_REUSEADDR, Uint32Array.of(1))
     if (device !== undefined) bindToDevice(fd, device)

@@ -31,6 +31,7 @@ import type {
   FileNic,
   TopologyFile
 } from '../schema.ts'
+import { isOwnJetway } from '#core/spec/own-jetways.ts'
 
 export interface TopologyText {
   readonly yaml: string
@@ -223,14 +224,16 @@ function fileLink(link: LinkSettings, { folder, files }: TraceOutput): FileLink 
 }
 
 function fileJetway(entity: TopologyEntity): FileJetway {
-  const { on, nics, jetway, optional } = entity
+  const { on, nics, jetway } = entity
+  // A file cannot consent as `--internet` does.
+  const optional = entity.optional ?? jetway?.toInternet
   const hostInterface = hostInterfaceOf(entity)
   const [nic] = nics
   const { mode = 'nat', bridge = '', ports, enabled } = jetway ?? {}
   return defined<FileJetway>({
     lan: nic?.lan ?? '',
-    // Ports and interfaces open on the host that applies the file.
-    on: mode === 'ports' || hostInterface !== undefined ? undefined : on,
+    // These open on the host that applies the file.
+    on: isOwnJetway(jetway) || hostInterface !== undefined ? undefined : on,
     mode,
     bridge: mode === 'bridge' && hostInterface === undefined ? bridge : undefined,
     interface: hostInterface,

@@ -10,8 +10,13 @@ type RunOptions = NonNullable<Parameters<LabHost['run']>[1]>
 
 export const accounts = ['root', 'games'] as const
 
-/** `work` is a folder that everyone can read. */
-export async function accountOn(host: LabHost, account: string, work: string) {
+/** `work` is a folder that everyone can read. `ownMounts` are commands that change the files that `violin` sees. */
+export async function accountOn(
+  host: LabHost,
+  account: string,
+  work: string,
+  ownMounts: readonly string[] = []
+) {
   const [uid = 0, gid = 0] = ['-u', '-g'].map((flag) => Number(execFileSync('id', [flag, account])))
   mkdirSync(host.folder, { recursive: true, mode: 0o700 })
   chownSync(host.folder, uid, gid)
@@ -22,7 +27,8 @@ export async function accountOn(host: LabHost, account: string, work: string) {
   const mounts = `mount --bind ${ranges} /etc/subuid; mount --bind ${ranges} /etc/subgid
     mount -t tmpfs net /dev/net; mknod -m 666 /dev/net/tun c 10 200`
   const become = `${mounts}; exec setpriv --reuid ${uid} --regid ${gid} --clear-groups -- "$@"`
-  const prefix = uid === 0 ? [] : ['unshare', '--mount', 'sh', '-ec', become, 'sh']
+  const script = [...ownMounts, uid === 0 ? 'exec "$@"' : become].join('\n')
+  const prefix = uid === 0 && ownMounts.length === 0 ? [] : ['unshare', '--mount', 'sh', '-ec', script, 'sh']
 
   const attempt = (args: readonly string[], options: RunOptions = {}) =>
     host.run([...prefix, ...host.violinArgv(...args)], {

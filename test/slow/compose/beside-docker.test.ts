@@ -30,12 +30,14 @@ for (const account of accounts) {
   for (const input of await imageArchives()) await users[account].violin(['image', 'import', '-'], { input })
 }
 
-for (const [account, driver] of [
+const settings = [
   ['root', 'netns'],
   ['games', 'netns'],
   ['root', 'uml']
-] as const)
-  await describe(`${driver} of ${account}`, { concurrency: 3 }, () => {
+] as const
+
+describe('VIOLIN', { concurrency: 3 }, () => {
+  for (const [account, driver] of settings)
     for (const [index, [title, project]] of Object.entries(projects).entries())
       test(`${title}: ${driver} of ${account}`, async () => {
         const name = `${driver}-${account}-${index}`
@@ -44,4 +46,4 @@ for (const [account, driver] of [
         const engine = violinEngine(users[account].attempt, { name, folder, driver })
         await project.play(new Player(engine), folder).finally(() => engine.down(['--volumes', '--no-trash']))
       })
-  })
+})

@@ -124,10 +124,16 @@ async function buildImage(builder: Builder, build: ImageBuild, json: boolean): P
   throw new ViolinError(
     'refused',
     `${builder.name} cannot build ${build.service}: ${errorIn(lines)}`,
-    lastLines.some((line) => runtimeFailure.test(line))
-      ? `${builder.name} cannot start containers here; install runc and slirp4netns, or the program that its output names`
-      : `correct its Dockerfile or the files in ${build.context}, and repeat the command`
+    buildRemedy(builder, build, lastLines.join('\n'))
   )
+}
+
+function buildRemedy({ name }: Builder, { context }: ImageBuild, output: string): string {
+  if (runtimeFailure.test(output))
+    return `${name} cannot start containers here; install runc and slirp4netns, or the program that its output names`
+  if (/short-name .* did not resolve/.test(output))
+    return 'add `unqualified-search-registries = ["docker.io"]` to registries.conf, or write the registry in FROM'
+  return `correct its Dockerfile or the files in ${context}, and repeat the command`
 }
 
 /** Podman and buildah read the value as a line of CSV, so a comma in the path would name a second file. */

@@ -90,7 +90,8 @@ export async function runBuilder(
     const child = spawn(path, args, {
       stdio: ['ignore', 'pipe', 'pipe'],
       cwd,
-      env: process.env,
+      // The command `docker` can be a script that runs podman.
+      env: { ...process.env, BUILDAH_FORMAT: 'docker' },
       timeout: timeoutMs
     })
     for (const input of [child.stdout, child.stderr]) createInterface({ input }).on('line', addLine)

@@ -12,6 +12,7 @@ import type { FileAccess } from '#topology/files.ts'
 import { readLocal } from '../../base/user-file.ts'
 import { UsedFiles } from '../used-files.ts'
 import { type BindUse, withMounts } from '#importer/formats/compose/binds.ts'
+import type { Choice } from '#importer/formats/compose/choice.ts'
 
 export interface ComposeFile extends MainFile {
   /** A real path. */
@@ -42,10 +43,12 @@ export class OpenProject {
   readonly reader: ComposeReader
   readonly used: UsedFiles
   readonly #file: ComposeFile
+  readonly #choice: Choice | undefined
   #project: Project | undefined
 
-  constructor(file: ComposeFile, variables: ReadonlyMap<string, string> = new Map()) {
+  constructor(file: ComposeFile, variables: ReadonlyMap<string, string> = new Map(), choice?: Choice) {
     this.#file = file
+    this.#choice = choice
     this.used = new UsedFiles(file.folder)
     if (file.origin !== 'text') this.used.addMain(file.file)
     this.reader = new ComposeReader(file, {
@@ -58,7 +61,7 @@ export class OpenProject {
   }
 
   get project(): Project {
-    return (this.#project ??= readProject(this.reader))
+    return (this.#project ??= readProject(this.reader, this.#choice))
   }
 
   /** Throws ViolinError with all problems of the file. With the `files` beside it, these include those of its topology. */
@@ -66,7 +69,8 @@ export class OpenProject {
     options: ConvertOptions & { readonly mounted?: readonly BindUse[] },
     files?: FileAccess
   ): Converted {
-    const converted = convertProject(this.reader, withMounts(this.project, options.mounted ?? []), options)
+    const project = withMounts(this.project, options.mounted ?? [])
+    const converted = convertProject(this.reader, project, { ...options, choice: this.#choice })
     if (files !== undefined) checkTopology(this.reader, converted, files)
     const [first, ...others] = this.reader.problems
     if (first !== undefined) throw others.length === 0 ? first : new SeveralErrors([first, ...others])

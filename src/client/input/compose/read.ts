@@ -19,15 +19,23 @@ import { type BindSituation, createFolders, ProjectBinds } from './binds.ts'
 import { assertFormerVolumesStay } from './former-volumes.ts'
 import { type ComposeFile, OpenProject } from './open.ts'
 import { withPermittedPorts } from './permitted-ports.ts'
+import type { BindUse } from '#importer/formats/compose/binds.ts'
+import type { Choice } from '#importer/formats/compose/choice.ts'
+import { textOfChosen, withUnchosen } from './chosen.ts'
+import { withInternet } from './internet.ts'
 
 /** The name under which the topology has the files that the conversion adds. */
 const filesFolder = '.violin'
 const maxNamed = 3
-const differences = 'services have no Internet and no DNS server; see docs/guides/from-compose.md'
+const isolationNote = 'services reach the Internet only with --internet; see docs/guides/from-compose.md'
 
 export interface ComposeOptions {
   readonly variables?: ReadonlyMap<string, string>
   readonly driver?: MachineDriver
+  /** Absent: all services that are on. */
+  readonly choice?: Choice | undefined
+  /** The networks that are not `internal` reach the Internet through this host. */
+  readonly internet?: boolean | undefined
   /** Returns the daemon, which starts only after the file has proved valid. */
   readonly daemon?: () => Promise<Service>
   /** Absent: the caller sends no file to a host. */
@@ -59,10 +67,10 @@ export async function readCompose(
   parts: ComposeParts,
   options: ComposeOptions
 ): Promise<Topology> {
-  const { daemon, prepareImages, driver } = options
+  const { daemon, prepareImages, driver, choice = { services: [] }, internet = false } = options
   if (daemon === undefined)
     throw new ViolinError('usage', `${file.file} is a Compose file`, 'convert it first with `violin import`')
-  const open = new OpenProject(file, options.variables)
+  const open = new OpenProject(file, options.variables, choice)
   const places = { base: file.folder, filesFolder }
   const beside = parts.readBeside(file.folder, open.used)
   const binds = options.mountsBinds && new ProjectBinds(open, options.confirmWrites)
@@ -81,43 +89,57 @@ export async function readCompose(
     file: file.file,
     errorAt: (path, problem, remedy) => open.reader.errorAt(converted.originOf(path), problem, remedy)
   })
-  const { entities } = parseTopology(JSON.stringify(trial.content), parseOptionsOf(trial))
+  const { entities } = parseTopology(textOfChosen(trial), parseOptionsOf(trial))
   // `x-violin:` can name further files.
   await open.used.permit(name, options.confirmOutside)
 
   const service = await daemon()
   const situation = await situationOf(service, name, driver)
+  if (situation.running === null && !internet) reportFileNote(isolationNote)
   const mounted = (await binds?.choose(situation)) ?? []
   const converted = open.convert({ ...places, ...situation, mounted })
   for (const note of open.notes) reportFileNote(note)
-  const { builds, content, anyPorts } = converted
+  const { builds, anyPorts, chosen, outerLans } = converted
   const images = [...new Set(entities.map(({ image }) => image))].filter(looksLikeReference)
   await prepareImages?.(
     builds,
     images.filter((image) => !builds.some((build) => build.image === image))
   )
   const missing = prepareImages === undefined ? await missingOf(service, images) : []
-  const text = JSON.stringify(content)
-  const topology =
+  const text = textOfChosen(converted)
+  const parsed =
     missing.length === 0
       ? await parts.parse(text, parseOptionsOf(converted))
       : withStandIns(parseTopology(text, parseOptionsOf(converted)), missing)
+  const limited = withUnchosen(parsed, situation.running, converted, choice)
+  const topology = internet ? withInternet(limited, outerLans) : limited
   assertFormerVolumesStay(situation.running, topology)
   // A folder that is a copy after all can have links to further files.
   await open.used.permit(name, options.confirmOutside)
-  if (prepareImages !== undefined) createFolders(file.folder, mounted)
+  if (prepareImages !== undefined)
+    createFolders(
+      file.folder,
+      mounted.filter((use) => chosen.has(use.service.name))
+    )
   if (prepareImages === undefined && builds.length > 0 && missing.length === 0)
     reportFileNote('only `up` builds, so this plan does not show changes of a build context')
   const permitted = await withPermittedPorts(service, { ...topology, name }, anyPorts)
   if (options.hidesChosenPorts !== true) for (const note of permitted.notes) reportFileNote(note)
+  return { ...permitted.topology, ...fieldsOf(file, open, mounted) }
+}
+
+function fieldsOf(
+  file: ComposeFile,
+  { reader }: OpenProject,
+  mounted: readonly BindUse[]
+): Partial<Topology> {
   return {
-    ...permitted.topology,
     // So a project of the same name in another folder does not replace this one unasked. A mirror needs the folder, too.
     ...((file.origin !== 'text' || mounted.some(({ mirrors }) => mirrors !== undefined)) && {
       labFolder: file.folder
     }),
     ...(mounted.length > 0 && { grantsBinds: true }),
-    ...(open.reader.hasSecrets && { hidesValues: true })
+    ...(reader.hasSecrets && { hidesValues: true })
   }
 }
 
@@ -135,7 +157,6 @@ async function situationOf(
 ): Promise<BindSituation> {
   const [hosts, running] = await Promise.all([service.hosts({}), runningTopology(service, name)])
   const self = hosts.find((host) => host.self)
-  if (running === null) reportFileNote(differences)
   if (running === null && chosen === undefined && self?.hasUsers !== true)
     reportFileNote('services are virtual machines here; namespaces start faster: docs/guides/without-root.md')
   const isShared =

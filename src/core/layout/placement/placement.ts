@@ -32,6 +32,7 @@ import { distancesBetween, type Located } from './distances.ts'
 import { isUnbound, type Unchosen, unchosenReasons } from './unchosen-hosts.ts'
 import { findHost, type NamedHost } from './find-host.ts'
 import { compareRanks, placeSwitch } from './switch-hosts.ts'
+import { isOwnJetway } from '../../spec/own-jetways.ts'
 
 /** A member as input of the placement. */
 export interface PlacementHost extends Located, NamedHost {
@@ -536,8 +537,8 @@ function unfitReason(entity: Placeable, room: Room): string | null {
   if (other !== undefined) return `runs ${other}, and the two must be apart`
   const objection = imageObjection(entity.needs, room.host.images) ?? qemuObjection(entity, room.host.images)
   if (objection !== null) return objection
-  // Ports open on the host that applies the topology, which checks their needs itself.
-  if (entity.jetway?.mode !== 'ports' && !room.host.drivers.includes(entity.driver))
+  // The host that applies the topology checks the needs of its own jetways itself.
+  if (!isOwnJetway(entity.jetway) && !room.host.drivers.includes(entity.driver))
     return describeLack(entity.driver, room.host.missingDrivers?.get(entity.driver))
   const lack = lackOf(room.host, entity)
   if (lack !== null) return lack.text

@@ -82,6 +82,7 @@ const laterFields = [
   'binds',
   'rollback',
   'starts',
+  'toInternet',
   'fileSets',
   'hasArchives',
   'computesRoutes',
@@ -109,6 +110,8 @@ export function entityToWire(
     ...(entity.volumes === undefined ? {} : { volumes: entity.volumes.map(volumeToWire) }),
     ...(entity.binds === undefined ? {} : { binds: entity.binds }),
     ...(entity.rollback === undefined ? {} : { rollback: entity.rollback }),
+    // The previous release rejects a further field inside `jetway`.
+    ...(entity.jetway?.toInternet && { toInternet: true }),
     ...(entity.starts === undefined ? {} : { starts: entity.starts }),
     ...(entity.fileSets === undefined ? {} : { fileSets: entity.fileSets.map((set) => unhex(set)) }),
     ...(entity.hasArchives === undefined ? {} : { hasArchives: true }),
@@ -218,7 +221,7 @@ export function entityFromWire(
         (map) => readMapWithWords(map, 'container', containerWords, []).values
       ),
       click: readOptional(wire.click, programFromWire),
-      jetway: readOptional(wire.jetway, jetwayFromWire),
+      jetway: readOptional(wire.jetway, (map) => jetwayFromWire(map, wire.toInternet ?? false)),
       exit: readBoolean(wire.exit ?? false, 'exit') || undefined,
       device: readOptional(wire.device ?? null, deviceFromWire),
       by: readHostIndexes(wire.by, hosts, 0, 1)[0],
@@ -243,7 +246,7 @@ function jetwayToWire({ mode, bridge, enabled, ports }: Jetway): unknown {
   return { mode, bridge, enabled, ...(ports === undefined ? {} : { ports }) }
 }
 
-function jetwayFromWire(value: unknown): Jetway {
+function jetwayFromWire(value: unknown, toInternet: unknown): Jetway {
   const { fields: wire, unknown = {} } = readExtensibleMap(value, 'jetway', ['mode', 'bridge', 'enabled'])
   const mode = readOneOf(wire.mode, 'mode', jetwayModes)
   const { ports, ...others } = unknown
@@ -253,7 +256,8 @@ function jetwayFromWire(value: unknown): Jetway {
   if (mode === 'bridge' ? !isInterface(bridge) : bridge !== '')
     throw new MalformedDataError('the bridge is not a valid interface name')
   const enabled = readBoolean(wire.enabled, 'enabled')
-  return { mode, bridge, enabled, ...(ports === undefined ? {} : { ports: portsFromWire(ports) }) }
+  const jetway = { mode, bridge, enabled, ...(ports === undefined ? {} : { ports: portsFromWire(ports) }) }
+  return readBoolean(toInternet, 'toInternet') ? { ...jetway, toInternet: true } : jetway
 }
 
 function portsFromWire(value: unknown): string[] {

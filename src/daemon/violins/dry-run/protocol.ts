@@ -18,7 +18,7 @@ import { encodeJson, type JsonProtocol, jsonProtocol, maxJsonBytes } from '../..
 
 export interface PlannedEntity extends Pick<SpecEntity, 'name' | 'driver' | 'memoryMiB'> {
   readonly image: string
-  readonly jetway: Pick<Jetway, 'mode' | 'bridge' | 'enabled'> | null
+  readonly jetway: Pick<Jetway, 'mode' | 'bridge' | 'enabled' | 'toInternet'> | null
 }
 
 export interface Question {
@@ -80,7 +80,14 @@ const entity = z.strictObject({
   driver: z.enum(drivers),
   image: text,
   memoryMiB: z.int().min(0),
-  jetway: z.strictObject({ mode: z.enum(jetwayModes), bridge: text, enabled: z.boolean() }).nullable()
+  jetway: z
+    .strictObject({
+      mode: z.enum(jetwayModes),
+      bridge: text,
+      enabled: z.boolean(),
+      toInternet: z.literal(true).exactOptional()
+    })
+    .nullable()
 })
 const entryName = z.string().regex(/^[^./\0][^/\0]{0,254}$/)
 const file = z.strictObject({ kind: z.enum(['kept', 'shared', 'checkpoint']), entry: entryName })

@@ -22,8 +22,8 @@ export class Builds {
     return builder && this.#nameOf(builder)
   }
 
-  /** Returns each build once, after those of its base images. */
-  all(): ImageBuild[] {
+  /** Returns each build for these services once, after those of its base images. */
+  of(services: readonly Service[]): ImageBuild[] {
     const visited = new Set<Service>()
     const visit = (builder: Service | undefined): ImageBuild[] => {
       if (builder?.build === undefined || visited.has(builder)) return []
@@ -36,7 +36,7 @@ export class Builds {
       const own = { ...builder.build, image: this.#nameOf(builder), ...(names.size > 0 && { bases: names }) }
       return [...bases.flatMap(({ base }) => visit(base)), own]
     }
-    const running = this.#project.services.filter(
+    const running = services.filter(
       ({ replicas, extension }) => replicas > 0 && extension.image === undefined
     )
     return running.flatMap((service) => visit(this.#builderOf(service)))

@@ -10,6 +10,7 @@ import { readNetworks } from './networks.ts'
 import type { Project, Service } from './project.ts'
 import type { ComposeReader } from './reader.ts'
 import { readService } from './service.ts'
+import { assertServices, type Choice, withOneOff } from './choice.ts'
 
 /** The names under which Compose looks for its file, in its order. */
 export const composeNames: readonly string[] = [
@@ -46,17 +47,22 @@ export function readName(reader: ComposeReader): string {
   return reader.text(['x-violin', 'name']) ?? (toValidName(project) || 'compose')
 }
 
-/** Returns what the file describes. The reader then has its problems. */
-export function readProject(reader: ComposeReader): Project {
+/** Returns what the file describes. The reader then has its problems. A chosen service turns its profiles on. */
+export function readProject(reader: ComposeReader, choice: Choice = { services: [] }): Project {
   reader.checkKeys([], ['name', 'services', 'networks', 'volumes', 'secrets', 'configs'], fileKeys)
   const name = readName(reader)
   const all = reader.keys(['services'])
-  const chosen = (reader.variable('COMPOSE_PROFILES') ?? '').split(',').map((profile) => profile.trim())
+  assertServices(choice, all)
+  const chosen = [
+    ...(reader.variable('COMPOSE_PROFILES') ?? '').split(',').map((profile) => profile.trim()),
+    ...choice.services.flatMap((service) => reader.texts(['services', service, 'profiles']))
+  ]
   const active = all.filter((service) => {
     const profiles = reader.texts(['services', service, 'profiles'])
     if (profiles.length === 0 || chosen.includes('*') || profiles.some((one) => chosen.includes(one)))
       return true
-    reader.note(['services', service], `${service} is off; --profile ${profiles[0]} turns it on`)
+    if (choice.services.length === 0)
+      reader.note(['services', service], `${service} is off; --profile ${profiles[0]} turns it on`)
     return false
   })
   if (active.length === 0 && reader.problems.length === 0)
@@ -69,7 +75,7 @@ export function readProject(reader: ComposeReader): Project {
   const networks = readNetworks(reader)
   for (const service of services)
     checkReferences(reader, service, { all, active, networks: networks.map((one) => one.name) })
-  return { name, services, networks, extension: readExtension(reader, [], '') }
+  return withOneOff({ name, services, networks, extension: readExtension(reader, [], '') }, choice)
 }
 
 function checkReferences(

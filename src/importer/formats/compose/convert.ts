@@ -14,23 +14,33 @@ import { contentOf, type Copied, Derived, type Draft, originOf, type Parts, with
 import { extensionKey } from './extension.ts'
 import type { ImageBuild } from './image-build.ts'
 import { lansOf } from './lans.ts'
-import { readAliases, chooseNames, type Names } from './names.ts'
+import { readAliases, chooseNames, localAliasesOf, type Names } from './names.ts'
 import { Placing, type PlacingOptions } from './placing.ts'
 import type { Attachment, Port, Project, Service } from './project.ts'
 import type { ComposeReader } from './reader.ts'
 import { type FileVolume, Storage, type StoragePlaces, type StorageWords } from './storage.ts'
+import { type Choice, chosenServices } from './choice.ts'
 
 /** Memory of a virtual machine whose service has no limit, and what its kernel needs beside a limit. */
 const serviceMemoryMiB = 512
 const kernelMemoryMiB = 64
 
-export interface ConvertOptions extends Pick<StoragePlaces, 'base' | 'filesFolder'>, PlacingOptions {}
+export interface ConvertOptions extends Pick<StoragePlaces, 'base' | 'filesFolder'>, PlacingOptions {
+  readonly choice?: Choice | undefined
+}
 
 export interface Converted {
   /** The values from `x-violin:` are not checked yet. */
   readonly content: Written<TopologyFile>
   readonly storage: Pick<Storage, 'files'>
+  /** Those of the chosen services. */
   readonly builds: readonly ImageBuild[]
+  /** The machines of each chosen service. */
+  readonly chosen: ReadonlyMap<string, readonly string[]>
+  /** The machines of the other services. */
+  readonly others: readonly string[]
+  /** The vLANs of the networks that are not `internal`. */
+  readonly outerLans: readonly string[]
   /** The published ports, in the form of a jetway, whose port of the host only stands for a free one. */
   readonly anyPorts: ReadonlySet<string>
   /** Returns the place in the Compose file from which a part of the content comes. */
@@ -50,7 +60,7 @@ interface Machine
 
 /** The reader gets the problems of the conversion. */
 export function convertProject(reader: ComposeReader, project: Project, options: ConvertOptions): Converted {
-  return new Conversion(reader, project, options).result()
+  return new Conversion(reader, project, options).result(options.choice)
 }
 
 class Conversion {
@@ -88,8 +98,9 @@ class Conversion {
     })
   }
 
-  result(): Converted {
-    const { name, services, extension } = this.#project
+  result(choice: Choice = { services: [] }): Converted {
+    const { name, services, networks, extension } = this.#project
+    const chosen = chosenServices(this.#project, choice)
     const machines = services.flatMap((service) =>
       this.#machinesOf(service.name).map((name) => [name, this.#machineOf(service, name)] as const)
     )
@@ -99,7 +110,12 @@ class Conversion {
     return {
       content: contentOf(draft) as Written<TopologyFile>,
       storage: this.#storage,
-      builds: this.#builds.all(),
+      builds: this.#builds.of(chosen),
+      chosen: new Map(chosen.map((service) => [service.name, this.#machinesOf(service.name)])),
+      others: services.flatMap((service) => (chosen.includes(service) ? [] : this.#machinesOf(service.name))),
+      outerLans: networks.flatMap((network) =>
+        network.isInternal ? [] : (this.#names.lans.get(network.name) ?? [])
+      ),
       anyPorts: this.#anyPorts,
       originOf: (path) => originOf(draft, path) ?? [extensionKey, ...path]
     }
@@ -232,9 +248,15 @@ class Conversion {
     return reference ?? undefined
   }
 
-  #settingsOf({ settings, environment, path }: Service): Parts<ServiceSettings> {
+  #settingsOf(service: Service): Parts<ServiceSettings> {
+    const { settings, environment, path } = service
     const rows = [...environment].flatMap(([name, value]) => (isVariableName(name) ? [] : `${name}=${value}`))
-    return rows.length === 0 ? settings : { ...settings, env: new Derived([...path, 'environment'], rows) }
+    const localAliases = localAliasesOf(service, this.#names)
+    return {
+      ...settings,
+      ...(rows.length > 0 && { env: new Derived([...path, 'environment'], rows) }),
+      ...(localAliases.length > 0 && { localAliases: new Derived([...path, 'networks'], localAliases) })
+    }
   }
 
   /** A link to a service must not weaken the condition of `depends_on:`, which comes first. */

@@ -30,7 +30,7 @@ export const serviceKeys: Keys = {
   ),
   ...all('pids_limit blkio_config storage_opt cgroup_parent shm_size', noLimit),
   ...all('mem_reservation mem_swappiness memswap_limit oom_kill_disable oom_score_adj', noLimit),
-  ...all('dns dns_opt dns_search domainname', { note: 'services find each other in /etc/hosts' }),
+  domainname: { note: 'write the whole name in `hostname:`' },
   logging: { note: '`violin logs` prints the output' },
   mac_address: { note: 'VIOLIN chooses MAC addresses' },
   platform: { note: 'images have the architecture of this host' },
@@ -64,7 +64,7 @@ export const buildKeys: Keys = {
 }
 
 export const networkKeys: Keys = {
-  ...all('name labels internal attachable enable_ipv4', null),
+  ...all('name labels attachable enable_ipv4', null),
   driver_opts: { note: 'a network is a vLAN, whose keywords go under `x-violin:`' },
   external: { note: 'the network is a new vLAN of this VIOLIN alone' }
 }

@@ -42,19 +42,17 @@ export function chooseNames({ services, networks }: Project): Names {
 interface Alias {
   readonly name: string
   readonly service: Service
-  /** The networks on which Compose would know it. */
-  readonly networks: readonly string[]
+  /** The service whose link has this name; absent: all services on a network know it. */
+  readonly linkOf?: string
   readonly path: Path
 }
 
-/** Returns all names of each service. In a VIOLIN, a name is the same on all vLANs. */
+/** Returns all names of each service. */
 export function readAliases(reader: ComposeReader, { services }: Project): Map<Service, string[]> {
   const aliases = services.flatMap((service) => [...ownAliases(service), ...linkAliases(service, services)])
   for (const [name, group] of Map.groupBy(aliases, (alias) => alias.name)) {
     const [first] = group as [Alias]
-    const other = group.find(
-      ({ service, networks }) => service !== first.service && networks.join() !== first.networks.join()
-    )
+    const other = group.find(({ service, linkOf }) => service !== first.service && linkOf !== first.linkOf)
     if (!isLongAlias(name))
       reader.refuse(
         first.path,
@@ -75,29 +73,30 @@ export function readAliases(reader: ComposeReader, { services }: Project): Map<S
 }
 
 function ownAliases(service: Service): Alias[] {
-  const { name, containerName, hostname, attachments, path } = service
-  const networks = attachments.map(({ network }) => network).toSorted()
   return [
-    ...[name, containerName ?? [], hostname ?? []]
-      .flat()
-      .map((one) => ({ name: one, service, networks, path })),
-    ...attachments.flatMap((attachment) =>
-      attachment.aliases.map((one) => ({
-        name: one,
-        service,
-        networks: [attachment.network],
-        path: attachment.path
-      }))
-    )
+    ...globalNames(service).map((name) => ({ name, service, path: service.path })),
+    ...service.attachments.flatMap(({ aliases, path }) => aliases.map((name) => ({ name, service, path })))
   ]
+}
+
+function globalNames({ name, containerName, hostname }: Service): string[] {
+  return [name, containerName ?? [], hostname ?? []].flat()
+}
+
+/** Returns the word `localAliases:` of a service. */
+export function localAliasesOf(service: Service, { lans }: Names): string[] {
+  const { attachments } = service
+  const isLocal = (alias: string): boolean =>
+    !globalNames(service).includes(alias) && attachments.some(({ aliases }) => !aliases.includes(alias))
+  return attachments.flatMap(({ network, aliases }) =>
+    aliases.filter(isLocal).map((alias) => `${alias}=${lans.get(network) ?? network}`)
+  )
 }
 
 /** Compose knows the alias of a link only in the service that has the link. */
 function linkAliases({ name, dependencies }: Service, services: readonly Service[]): Alias[] {
   return dependencies.flatMap(({ alias, service: linked, path }) => {
     const service = services.find((one) => one.name === linked)
-    return alias === undefined || service === undefined
-      ? []
-      : { name: alias, service, networks: [`in ${name}`], path }
+    return alias === undefined || service === undefined ? [] : { name: alias, service, linkOf: name, path }
   })
 }

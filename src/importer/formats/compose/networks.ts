@@ -15,7 +15,7 @@ export function readNetworks(reader: ComposeReader): Network[] {
 
 function readNetwork(reader: ComposeReader, name: string): Network {
   const path = ['networks', name]
-  reader.checkKeys(path, ['driver', 'ipam', 'enable_ipv6'], networkKeys)
+  reader.checkKeys(path, ['driver', 'ipam', 'enable_ipv6', 'internal'], networkKeys)
   const driver = reader.text([...path, 'driver']) ?? 'bridge'
   if (driver !== 'bridge' && driver !== 'overlay')
     reader.refuse(
@@ -37,7 +37,8 @@ function readNetwork(reader: ComposeReader, name: string): Network {
       'remove the others'
     )
   const hasIpv6 = reader.flag([...path, 'enable_ipv6']) === true
-  return { name, subnet, ipv6, hasIpv6, extension: readExtension(reader, path, 'lans.*') }
+  const isInternal = reader.flag([...path, 'internal']) === true
+  return { name, subnet, ipv6, hasIpv6, isInternal, extension: readExtension(reader, path, 'lans.*') }
 }
 
 export function readAttachments(reader: ComposeReader, service: Path): Attachment[] {

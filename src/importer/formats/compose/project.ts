@@ -22,6 +22,7 @@ export interface Network {
   readonly subnet: string | undefined
   readonly ipv6: string | undefined
   readonly hasIpv6: boolean
+  readonly isInternal: boolean
   readonly extension: Extension<FileLan>
 }
 

@@ -6,7 +6,7 @@ import type { ComposeReader } from './reader.ts'
 
 export const settingKeys: readonly string[] = [
   ['healthcheck', 'stop_signal', 'stop_grace_period', 'ulimits', 'sysctls'],
-  ['extra_hosts', 'group_add', 'cap_drop', 'cap_add']
+  ['extra_hosts', 'group_add', 'cap_drop', 'cap_add', 'dns', 'dns_search', 'dns_opt']
 ].flat()
 
 export function readSettings(reader: ComposeReader, service: Path): Parts<ServiceSettings> {
@@ -26,6 +26,10 @@ export function readSettings(reader: ComposeReader, service: Path): Parts<Servic
       Object.fromEntries(reader.pairs(path).map(([name, value]) => [name, value ?? '']))
     ),
     hosts: from('extra_hosts', (path) => readHosts(reader, path)),
+    dns: from('dns', (path) => reader.texts(path)),
+    // A single dot stands for no domain.
+    dnsSearch: from('dns_search', (path) => reader.texts(path).filter((domain) => domain !== '.')),
+    dnsOptions: from('dns_opt', (path) => reader.texts(path)),
     groups: from('group_add', (path) => reader.texts(path)),
     capDrop: from('cap_drop', capabilities),
     // Without `cap_drop:`, root has all capabilities in its machine.

@@ -65,8 +65,9 @@ import { reportProgram, watchDisk, watchProgram } from './watch.ts'
 import { filesAndBindsScript } from '../binds/script.ts'
 import { boundFoldersOf } from '#core/spec/binds.ts'
 import { bindFilter } from '#process/confinement/bind-filter.ts'
-import { stopGraceMs } from '#core/spec/service-words.ts'
+import { isService, stopGraceMs } from '#core/spec/service-words.ts'
 import { launcherFile } from '../launch.ts'
+import { nameServerFile } from '../name-server.ts'
 
 /** Time for the start script, and for the entity's own `run` script. */
 const runTimeoutMs = 300_000
@@ -318,6 +319,7 @@ class NetnsMachine extends BaseMachine implements Machine {
     const folder = startFolder(entity, this.#program)
     if (folder !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', folder])
     await writeFile(jail, launcherFile(entity))
+    if (isService(entity)) await writeFile(jail, nameServerFile(entity))
     this.#hasFiles = true
     const earlyWarnings = (await this.#setup.beforePrograms?.()) ?? []
     // A program may fail until it finds a name that a later version adds.

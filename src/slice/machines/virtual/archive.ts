@@ -33,6 +33,8 @@ import { receiveScript, seedScript } from './layer.ts'
 import { bootScript, initStopMs } from './boot-script.ts'
 import { startupWait } from './startup-wait.ts'
 import { filesAndBindsScript } from '../binds/script.ts'
+import { isService } from '#core/spec/service-words.ts'
+import { nameServerFile } from '../name-server.ts'
 
 /** The inputs of the archive. */
 export interface ArchiveInput {
@@ -80,6 +82,7 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
     text('violin/env', environmentScript(entity, input.program)),
     imageEntry(launcherFile(entity))
   ]
+  if (isService(entity)) scripts.push(imageEntry(nameServerFile(entity)))
   if (input.program !== null) scripts.push(text('violin/container', ''))
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))
   if (program !== null) scripts.push(programEntry(entity, program))

@@ -168,20 +168,24 @@ test('a key without an effect gets a note, and so does a number that Compose wou
   const { notes, hosts } = convert(`services:
   a:
     image: nginx
-    cap_drop: [ALL]
+    pids_limit: 50
     tty: false
     environment: { VERSION: 3.10, QUOTED: '3.10', PORT: 80 }
 `)
   assert.deepEqual(
     notes.map((line: string) => line.split(' ', 2).join(' ')),
-    ['compose.yaml:4: `cap_drop:`', 'compose.yaml:6: VERSION']
+    ['compose.yaml:4: `pids_limit:`', 'compose.yaml:6: VERSION']
   )
   assert.equal(hosts.a.env.VERSION, '3.10')
 })
 
-test('an override file is never ignored silently', () => {
-  const { problems } = convert('services: { a: { image: nginx } }', { 'compose.override.yaml': '' })
-  assert.match(problems.join(), /Compose would also read compose.override.yaml/)
+test('an override file replaces values, extends lists, and keeps its own lines in problems', () => {
+  const main = 'services: { a: { image: nginx, command: one, ports: ["80:80"], environment: [A=1, B=1] } }'
+  const override = 'services:\n  a: { command: two, ports: ["81:81"], environment: { B: 2 } }'
+  const { command, ports, env } = convert(main, { 'compose.override.yaml': override }).hosts.a
+  assert.deepEqual([command, ports, env.A, env.B], [['two'], ['80:80', '81:81'], '1', '2'])
+  const { problems } = convert(main, { 'compose.override.yaml': 'services:\n  a:\n    restart: often' })
+  assert.match(problems.join(), /^compose.override.yaml:3:/)
 })
 
 test('services stay on this host unless `x-violin:` places them, and take its keywords', () => {
@@ -277,7 +281,7 @@ test('a service that is off gets a note', () => {
   a: { image: nginx, volumes: ['d:/d:ro'] }
   b: { image: nginx, profiles: [debug] }
 volumes: { d: {} }`)
-  assert.match(notes.join(), /:3: b is off; COMPOSE_PROFILES=debug/)
+  assert.match(notes.join(), /:3: b is off; --profile debug/)
 })
 
 test('a volume is refused for a machine that keeps no files', () => {
@@ -376,16 +380,13 @@ test('the notes name inherited variables without their values', (t) => {
   assert.equal(hosts.a.env.COMPOSE_TEST_TOKEN, 'hidden')
 })
 
-test('a check does not delay the services that wait only for a start, as those of a cluster do', () => {
-  const readyFor = (dependency: string) =>
-    convert(`services:
+test('a link does not weaken the condition of `depends_on:`', () => {
+  const { hosts } = convert(`services:
   a: { image: etcd, healthcheck: { test: has-quorum } }
-  b: { image: etcd, depends_on: ${dependency} }
-`).hosts.a.ready
-  assert.deepEqual(
-    [readyFor('[a]'), readyFor('{ a: { condition: service_healthy } }')],
-    ['true', 'has-quorum']
-  )
+  b: { image: etcd, links: [a], depends_on: { a: { condition: service_healthy } } }
+  c: { image: etcd, depends_on: [a] }
+`)
+  assert.deepEqual([hosts.b.dependsOn, hosts.c.dependsOn], [{ a: 'healthy' }, { a: 'started' }])
 })
 
 test('an oversized Compose file or .env is refused without being read', () => {

@@ -16,7 +16,9 @@ interface Outcome {
 
 /** Its methods work on one project. */
 export interface Engine {
-  up(flags: readonly string[]): Promise<Outcome>
+  /** Compose wants `flags` before its command, and `words` after it. */
+  up(flags: readonly string[], words?: readonly string[]): Promise<Outcome>
+  oneOff(words: readonly string[]): Promise<Outcome>
   down(flags: readonly string[]): Promise<Outcome>
   restart(service: string): Promise<Outcome>
   exec(service: string, flags: readonly string[], argv: readonly string[]): Promise<Outcome>
@@ -35,6 +37,17 @@ export class Player {
   async up(...flags: string[]): Promise<void> {
     const { status, stderr } = await this.#engine.up(flags)
     assert.equal(status, 0, stderr)
+  }
+
+  async upOnly(...words: string[]): Promise<void> {
+    const { status, stderr } = await this.#engine.up([], words)
+    assert.equal(status, 0, stderr)
+  }
+
+  /** Expects the status and the output of a one-off command. */
+  async once(words: readonly string[], expected: string): Promise<void> {
+    const { status, stdout, stderr } = await this.#engine.oneOff(words)
+    assert.equal(`${status} ${stdout.trim().replaceAll(/\s+/g, ' ')}`.trim(), expected, stderr)
   }
 
   async upFails(): Promise<void> {
@@ -76,7 +89,9 @@ export function violinEngine(
   { name, folder, driver }: Readonly<Record<'name' | 'folder' | 'driver', string>>
 ): Engine {
   return {
-    up: (flags) => violin(['up', ...(flags.includes('-f') ? [] : [folder]), '--driver', driver, ...flags]),
+    up: (flags, words = []) =>
+      violin(['up', ...(flags.includes('-f') ? [] : [folder]), '--driver', driver, ...flags, ...words]),
+    oneOff: (words) => violin(['one-off', '-f', folder, '--driver', driver, ...words]),
     down: (flags) => violin(['down', name, '--yes', ...flags]),
     restart: (service) => violin(['restart', `${name}/${service}`]),
     exec: (service, flags, argv) => violin(['exec', '-n', ...flags, `${name}/${service}`, '--', ...argv]),
@@ -96,7 +111,7 @@ function run([program = '', ...args]: readonly string[], cwd?: string): Promise<
   return new Promise((resolve) =>
     execFile(program, args, { cwd }, (error, stdout, stderr) =>
       resolve({ status: Number(error?.code ?? 0), stdout, stderr })
-    )
+    ).stdin?.end()
   )
 }
 
@@ -112,7 +127,8 @@ export function dockerEngine(compose: readonly string[], name: string, folder: s
   const inProject = (...args: readonly string[]) => run([...compose, '-p', name, ...args], folder)
   const format = '{{.State.Status}} {{.State.ExitCode}} {{if .State.Health}}{{.State.Health.Status}}{{end}}'
   return {
-    up: (flags) => inProject(...flags, 'up', '-d'),
+    up: (flags, words = []) => inProject(...flags, 'up', '-d', ...words),
+    oneOff: (words) => inProject('run', '--rm', '-T', ...words),
     down: (flags) => inProject('--profile', '*', 'down', '--remove-orphans', ...flags),
     restart: (service) => inProject('restart', service),
     exec: (service, flags, argv) => run(['docker', 'exec', ...flags, `${name}-${service}-1`, ...argv]),

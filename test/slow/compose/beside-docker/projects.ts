@@ -1,4 +1,6 @@
 /** Small projects, each with what it observes under Docker. */
+import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Player } from './engines.ts'
 
@@ -412,7 +414,145 @@ const wholes: Record<string, Project> = {
   }
 }
 
-export const projects: Readonly<Record<string, Project>> = { ...lives, ...processes, ...wholes }
+const lookUp = (name: string) =>
+  `nslookup -type=a ${name} 127.0.0.11 2>&1 | sed -n 's/^Address: *\\([0-9.]*\\)$/\\1/p' | sort`
+const at = (ipv4_address: string, ...aliases: string[]) => ({ ipv4_address, aliases })
+const subnet = (number: number) => ({ ipam: { config: [{ subnet: `10.231.${number}.0/24` }] } })
+const names: Record<string, Project> = {
+  'DNS knows aliases and replicas, also in a read-only root': {
+    services: {
+      a: { read_only: true },
+      web: { deploy: { replicas: 3 }, networks: { default: { aliases: ['www'] } } }
+    },
+    async play(p) {
+      await p.up()
+      await p.sees('a', 'grep ^nameserver /etc/resolv.conf', 'nameserver 127.0.0.11')
+      await p.sees('a', `${lookUp('web')} | uniq | wc -l; ${lookUp('WWW')} | uniq | wc -l`, '3 3')
+    }
+  },
+  'a name has the address of the shared network, and none without one': {
+    services: {
+      a: { networks: ['front'] },
+      b: { networks: ['back'] },
+      both: { networks: { front: at('10.231.1.50', 'db'), back: at('10.231.2.50') } },
+      store: { networks: { back: at('10.231.2.60', 'db') } }
+    },
+    more: { networks: { front: subnet(1), back: { ...subnet(2), internal: true } } },
+    async play(p) {
+      await p.up()
+      await p.sees('a', `${lookUp('both')}; ${lookUp('db')}`, '10.231.1.50 10.231.1.50')
+      await p.sees('b', `${lookUp('both')}; ${lookUp('db')}; ${lookUp('a')}`, '10.231.2.50 10.231.2.60')
+    }
+  },
+  'a service can have port 53, and be the `dns:` of another': {
+    services: {
+      a: { dns: '10.231.3.53', dns_search: 'lab.test' },
+      ns: {
+        ...sh('while :; do nc -l -p 53 -e sh -c "cat >>/log/all"; done'),
+        networks: { default: at('10.231.3.53') }
+      }
+    },
+    more: { networks: { default: subnet(3) } },
+    async play(p) {
+      // A question for the address of `far` over TCP.
+      const query = String.raw`\0\25\0\1\1\0\0\1\0\0\0\0\0\0\3far\0\0\1\0\1`
+      await p.up()
+      await p.sees('a', 'grep ^search /etc/resolv.conf', 'search lab.test')
+      await p.sees(
+        'a',
+        `(printf '${query}'; sleep 1) | timeout 2 nc 127.0.0.11 53 >/dev/null; grep -q far /log/all && echo asked`,
+        'asked'
+      )
+      await p.sees('ns', lookUp('ns'), '10.231.3.53')
+    }
+  }
+}
+
+const versioned = { environment: { V: '$V' } }
+const loop: Record<string, Project> = {
+  'a chosen service starts with its dependencies, and with its profile': {
+    services: { a: { depends_on: ['db'], profiles: ['tools'] }, db: {}, other: {} },
+    async play(p) {
+      await p.upOnly('a')
+      await p.reaches('a', 'running')
+      await p.reaches('db', 'running')
+      await p.reaches('other', 'none')
+    }
+  },
+  'the change of a chosen service leaves the others as they are': {
+    services: { a: { ...versioned, depends_on: ['b'] }, b: versioned, job: sh('echo job >>/log/all') },
+    files: { '.env': 'V=1' },
+    async play(p, folder) {
+      await p.up()
+      await p.reaches('job', 'exited 0')
+      writeFileSync(`${folder}/.env`, 'V=2')
+      await p.upOnly('--no-deps', 'a')
+      await p.sees('a', 'echo $V; cat /log/all', '2 job')
+      await p.sees('b', 'echo $V', '1')
+      await p.upOnly('a')
+      await p.sees('b', 'echo $V; cat /log/all', '2 job')
+    }
+  },
+  '--force-recreate gives only the chosen service a new root': {
+    services: { a: { depends_on: ['b'] }, b: {} },
+    async play(p) {
+      await p.up()
+      for (const service of ['a', 'b']) await p.run(service, 'touch /tmp/old /log/kept')
+      await p.upOnly('--force-recreate', 'a')
+      await p.sees('a', 'echo /tmp/* /log/*', '/tmp/* /log/kept')
+      await p.sees('b', 'echo /tmp/*', '/tmp/old')
+    }
+  },
+  'a one-off command has the settings of its service, and ends with its machine': {
+    services: {
+      a: {
+        image: 'violin-web:test',
+        command: ['own'],
+        environment: { A: 'file' },
+        ...after('db', 'healthy')
+      },
+      db: { ...logging('db'), ...check('test -e /log/all', { retries: 60 }) }
+    },
+    async play(p) {
+      await p.once(['a'], '0 entry own')
+      await p.once(['a', 'other', '-e'], '0 entry other -e')
+      await p.reaches('a', 'none')
+      await p.once(
+        [
+          '-e',
+          'B=flag',
+          '-u',
+          'web',
+          'db',
+          'sh',
+          '-c',
+          'echo $B; id -un; cat /log/all; touch /tmp/x; exit 3'
+        ],
+        '3 flag web db'
+      )
+      await p.sees('db', 'echo /tmp/*; cat /log/all', '/tmp/* db')
+    }
+  },
+  'a one-off command writes the volumes and binds of a project that is down': {
+    services: { a: { volumes: ['log:/log', './work:/work'] } },
+    files: { 'work/in': 'input' },
+    async play(p, folder) {
+      await p.once(['a', 'sh', '-c', 'cp /work/in /work/out; cp /work/in /log/all'], '0')
+      assert.equal(readFileSync(`${folder}/work/out`, 'utf8'), 'input')
+      await p.up()
+      await p.once(['a', 'sh', '-c', 'cat /log/all >/work/again'], '0')
+      await p.sees('a', 'cat /work/again', 'input')
+    }
+  }
+}
+
+export const projects: Readonly<Record<string, Project>> = {
+  ...lives,
+  ...processes,
+  ...wholes,
+  ...names,
+  ...loop
+}
 
 export function filesOf({ services, files, more }: Project, name: string): Record<string, string> {
   const all = Object.entries(services).map(([key, words]) => [

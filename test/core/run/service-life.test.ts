@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { commandVerdict, stopGroups, verdictOf } from '#core/run/service-life.ts'
+import { conditions } from '#core/spec/service-words.ts'
+
+const service: any = { container: { service: {} } }
+const running: any = { state: 'running', restarts: 0 }
+
+for (const [title, program, expected] of [
+  ['is starting', { ...running, health: 'starting' }, 'met working working'],
+  ['is healthy', { ...running, health: 'healthy' }, 'met met working'],
+  ['is unhealthy', { ...running, health: 'unhealthy' }, 'met failed working'],
+  ['has no check', running, 'met failed working'],
+  ['keeps restarting', { state: 'restarting', restarts: 2, health: 'starting' }, 'met waiting waiting'],
+  ['has succeeded', { state: 'exited', exitStatus: 0 }, 'met failed met'],
+  ['has failed', { state: 'exited', exitStatus: 3 }, 'met failed failed']
+])
+  test(`the conditions started, healthy and completed of a service that ${title}`, () => {
+    assert.equal(
+      conditions.map((condition) => verdictOf(service, program, condition).kind).join(' '),
+      expected
+    )
+  })
+
+test('a command does not wait for a service that a fault has killed', () => {
+  assert.equal(commandVerdict(service, { ...running, state: 'killed' }, new Set(['healthy'])).kind, 'met')
+})
+
+test('a service stops before all that it depends on', () => {
+  const machines = [
+    { name: 'db' },
+    { name: 'api', dependsOn: { db: 'healthy' } },
+    { name: 'web', dependsOn: { api: 'started', db: 'started' } },
+    { name: 'alone' }
+  ] as const
+  assert.deepEqual(
+    stopGroups(machines).map((group) => group.map(({ name }) => name).join()),
+    ['web,alone', 'api', 'db']
+  )
+})
