@@ -5466,6 +5466,8 @@ components:
                     - started
                     - healthy
                     - completed
+                    - checked
+                    - ended
               users:
                 type: boolean
                 const: true

@@ -14,7 +14,7 @@ const lab = await Lab.create(await onLoopbackPorts([{ name: 'home' }]))
 after(() => lab[Symbol.asyncDispose]())
 await lab.foundMesh()
 const host = lab.host('home')
-const [input] = await imageArchives()
+const [input = ''] = await imageArchives()
 succeeded(await host.runViolin(['image', 'import', '-'], { input }))
 
 const quick = Object.entries(projects).filter(([title]) =>

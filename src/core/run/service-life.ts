@@ -21,6 +21,10 @@ export function verdictOf(
   program: ProgramStatus | undefined,
   condition: Condition
 ): Verdict {
+  if (condition === 'checked' || condition === 'ended') {
+    const verdict = verdictOf(machine, program, condition === 'checked' ? 'healthy' : 'completed')
+    return verdict.kind === 'failed' ? met : verdict
+  }
   if (condition === 'started' || (condition === 'healthy' && !isService(machine))) return met
   if (program === undefined) return { kind: 'failed', reason: 'has no program' }
   const { state, exitStatus, health } = program
@@ -40,8 +44,8 @@ export function commandVerdict(
 ): Verdict {
   // Only `violin fault resume` ends a fault.
   if (program === undefined || !isService(machine) || isProgramFault(program.state)) return met
-  if (awaited.has('completed')) return verdictOf(machine, program, 'completed')
-  if (awaited.has('healthy')) return verdictOf(machine, program, 'healthy')
+  const strongest = (['completed', 'healthy', 'ended', 'checked'] as const).find((one) => awaited.has(one))
+  if (strongest !== undefined) return verdictOf(machine, program, strongest)
   if (program.isPending === true) return unfinished(program)
   const hasOwnCheck = (machine.container?.service?.healthcheck?.test?.length ?? 0) > 0
   const hasFailed = program.state === 'exited' ? program.exitStatus !== 0 : program.health === 'unhealthy'

@@ -7,8 +7,8 @@ import { specLimits } from './limits.ts'
 import { recordFormats } from './record-formats.ts'
 import type { Words } from './word-types.ts'
 
-/** What a service waits for before it starts. */
-export const conditions = ['started', 'healthy', 'completed'] as const
+/** What a service waits for before it starts. The last two are `healthy` and `completed`, but a failure also ends the wait. */
+export const conditions = ['started', 'healthy', 'completed', 'checked', 'ended'] as const
 export type Condition = (typeof conditions)[number]
 
 /** The limits of setrlimit(2), each at its number. */

@@ -33,7 +33,7 @@ const pollMs = 20
 interface Pasta {
   /** Resolves with its last line. */
   readonly ended: Promise<string>
-  stop(): Promise<unknown>
+  stop(): Promise<void>
 }
 
 /** Returns the command after which pasta can run; null: it can. */
@@ -55,7 +55,7 @@ export async function openPasta(plan: NatPlan): Promise<NatDoor> {
     ['ipv4/ip_forward', 1]
   ])
   await nft(namespaceRules(), namespace)
-  const pasta = parts.adopt(startPasta(holder.folder), async (one) => void (await one.stop()))
+  const pasta = parts.adopt(startPasta(holder.folder), (one) => one.stop())
   await untilConnected(pasta, namespace)
   const tap = openLanTap(plan, namespace)
   try {
@@ -118,9 +118,9 @@ function startPasta(namespaces: string): Pasta {
   )
   return {
     ended,
-    stop() {
+    async stop() {
       shell.stdin.destroy()
-      return ended
+      await ended
     }
   }
 }

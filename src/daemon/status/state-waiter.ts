@@ -419,7 +419,12 @@ function startBlockers(violin: ViolinView, statuses: StatusMap): string[] {
     if (state === 'running') {
       const conditions = awaited.get(entity.name) ?? new Set()
       if (commandVerdict(entity, program, conditions).kind === 'met') return []
-      return [{ name: entity.name, cause: conditions.has('completed') ? 'not finished' : 'not healthy yet' }]
+      return [
+        {
+          name: entity.name,
+          cause: conditions.has('completed') || conditions.has('ended') ? 'not finished' : 'not healthy yet'
+        }
+      ]
     }
     return [{ name: entity.name, cause: reason === '' ? state : `${state} (${reason})` }]
   })

@@ -7,15 +7,19 @@ const service: any = { container: { service: {} } }
 const running: any = { state: 'running', restarts: 0 }
 
 for (const [title, program, expected] of [
-  ['is starting', { ...running, health: 'starting' }, 'met working working'],
-  ['is healthy', { ...running, health: 'healthy' }, 'met met working'],
-  ['is unhealthy', { ...running, health: 'unhealthy' }, 'met failed working'],
-  ['has no check', running, 'met failed working'],
-  ['keeps restarting', { state: 'restarting', restarts: 2, health: 'starting' }, 'met waiting waiting'],
-  ['has succeeded', { state: 'exited', exitStatus: 0 }, 'met failed met'],
-  ['has failed', { state: 'exited', exitStatus: 3 }, 'met failed failed']
+  ['is starting', { ...running, health: 'starting' }, 'met working working working working'],
+  ['is healthy', { ...running, health: 'healthy' }, 'met met working met working'],
+  ['is unhealthy', { ...running, health: 'unhealthy' }, 'met failed working met working'],
+  ['has no check', running, 'met failed working met working'],
+  [
+    'keeps restarting',
+    { state: 'restarting', restarts: 2, health: 'starting' },
+    'met waiting waiting waiting waiting'
+  ],
+  ['has succeeded', { state: 'exited', exitStatus: 0 }, 'met failed met met met'],
+  ['has failed', { state: 'exited', exitStatus: 3 }, 'met failed failed met met']
 ])
-  test(`the conditions started, healthy and completed of a service that ${title}`, () => {
+  test(`each condition for a service that ${title}`, () => {
     assert.equal(
       conditions.map((condition) => verdictOf(service, program, condition).kind).join(' '),
       expected

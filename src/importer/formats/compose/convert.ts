@@ -262,7 +262,9 @@ class Conversion {
   /** A link to a service must not weaken the condition of `depends_on:`, which comes first. */
   #conditionsOf({ dependencies }: Service): Record<string, Condition> {
     for (const { service, condition } of dependencies) {
-      const job = condition === 'completed' ? findByName(this.#project.services, service) : undefined
+      const job = ['completed', 'ended'].includes(condition)
+        ? findByName(this.#project.services, service)
+        : undefined
       if (job?.respawn === 'always')
         this.#reader.refuse(
           [...job.path, 'restart'],

@@ -15,6 +15,7 @@ import {
   withEntry
 } from './merge.ts'
 import type { ComposeReader } from './reader.ts'
+import { withMissingSpaces } from './lenient-yaml.ts'
 
 export interface MainFile {
   readonly compose: Source
@@ -30,7 +31,13 @@ const maxExtensions = 100
 const includedSections = ['services', 'networks', 'volumes', 'secrets', 'configs']
 
 export function parseComposeYaml(text: string, file: string): Source {
-  return new Source(text, file, undefined, mergeTags)
+  try {
+    return new Source(text, file, undefined, mergeTags)
+  } catch (error: unknown) {
+    const corrected = withMissingSpaces(text)
+    if (corrected === null) throw error
+    return new Source(corrected, file, undefined, mergeTags)
+  }
 }
 
 /** Returns the whole project. The reader gets the problems. Throws ViolinError for a mistake in the YAML of a file. */

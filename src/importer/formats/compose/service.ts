@@ -29,6 +29,8 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
   ['service_completed_successfully', 'completed']
 ])
 
+const optionalConditions: Partial<Record<Condition, Condition>> = { healthy: 'checked', completed: 'ended' }
+
 export function readService(reader: ComposeReader, name: string): Service {
   const path = ['services', name]
   const text = (key: string): string | undefined => reader.text([...path, key]) || undefined
@@ -304,11 +306,9 @@ function readDependencies(reader: ComposeReader, service: Path): Dependency[] {
         `${JSON.stringify(written)} is not a condition`,
         `write ${[...conditions.keys()].join(', or ')}`
       )
-    return {
-      ...started(name, at),
-      ...(condition && { condition }),
-      isRequired: reader.flag([...at, 'required']) !== false
-    }
+    const isRequired = reader.flag([...at, 'required']) !== false
+    const awaited = condition && (isRequired ? condition : optionalConditions[condition])
+    return { ...started(name, at), ...(awaited && { condition: awaited }), isRequired }
   }
   const dependencies = reader.isMap(path)
     ? reader.keys(path).map(readLongForm)

@@ -424,3 +424,31 @@ test('a folder named .env, as Python users have, is no file of variables', () =>
   )
   assert.equal(hosts.a.image, 'nginx:latest')
 })
+
+for (const lineEnd of ['\n', '\r\n'])
+  test(`quotes, brackets and comments need no spaces, as in Compose: ${JSON.stringify(lineEnd)}`, () => {
+    const text = `services:
+  a:
+    image: box
+    command: "sh -c '
+      echo one;
+      echo two'
+    "
+  b:
+    image: box
+    ports:
+      - "80:80"#web
+    command: [
+    "sleep",
+
+    "9"
+    ]
+`.replaceAll('\n', lineEnd)
+    const { a, b } = convert(text).hosts
+    assert.deepEqual(
+      [a.command, b.command, b.ports],
+      [['sh', '-c', ' echo one; echo two'], ['sleep', '9'], ['80:80']]
+    )
+    assert.match(convert(`${text}    restart: often`).problems.join(), /^compose.yaml:17:/)
+    assert.throws(() => convert('services:\n  a:\n    image: "box\n    user: web\n'), /quote is not closed/)
+  })

@@ -70,6 +70,23 @@ const lives: Record<string, Project> = {
       await p.reaches('app', 'none')
     }
   },
+  'a dependency that is not required is awaited, and may fail': {
+    services: {
+      job: sh('sleep 2; echo job >>/log/all; exit 1'),
+      db: check('false'),
+      app: {
+        ...logging('app'),
+        depends_on: {
+          job: { condition: 'service_completed_successfully', required: false },
+          db: { condition: 'service_healthy', required: false }
+        }
+      }
+    },
+    async play(p) {
+      await p.up()
+      await p.sees('app', 'cat /log/all', 'job app')
+    }
+  },
   'a dependency without a check fails `up`': {
     services: { db: {}, app: after('db', 'healthy') },
     play: (p) => p.upFails()
