@@ -17,6 +17,7 @@ import {
 import { parseTmpfs } from '../spec/tmpfs.ts'
 import { type SpecVolume, type VolumeFormat, volumeGroups, type VolumeMount } from '../spec/volumes.ts'
 import { isMountPoint, maxVolumes } from '../spec/words.ts'
+import { isOneOff } from '../spec/service-words.ts'
 
 type Volume = Omit<SpecVolume, 'path'>
 /** The named volumes that no machine mounts, as the next version would have them. */
@@ -159,10 +160,13 @@ function fittingFormat({ name, scope, format }: Volume, group: readonly Use[], v
   if (format === 'folder') return best === 'disk' ? format : best
   const machines = listFirst([...new Set(group.map(({ machine }) => machine.name))], maxNamed)
   const volume = scope === 'machine' ? `at ${group[0]?.mount.path}` : name
+  const remedy = group.some(({ machine }) => isOneOff(machine))
+    ? `use \`violin exec\`, or first run \`violin down ${violin}\``
+    : `use \`--driver ${format === 'disk' ? 'uml' : 'netns'}\` as before, or delete it: violin down ${violin} --volumes`
   throw new ViolinError(
     'topology-invalid',
     `${machines} cannot mount the volume ${volume}, which needs ${format === 'disk' ? 'one virtual machine alone' : 'a `netns` machine with users'}`,
-    `use \`--driver ${format === 'disk' ? 'uml' : 'netns'}\` as before, or delete it: violin down ${violin} --volumes`
+    remedy
   )
 }
 

@@ -10,8 +10,8 @@ import type { ImageProgram } from '#images/container/program.ts'
 import { toolsOf } from '#images/layout.ts'
 import { readShellFile } from '#process/shell-file.ts'
 
-/** The variables of machines and shells that a container lacks. */
-const shellVariables = ['USER', 'TERM', 'SHLVL', 'PWD', 'OLDPWD']
+/** The variables of machines, shells and User-Mode Linux that a container lacks. */
+const shellVariables = ['USER', 'TERM', 'SHELL', 'SHLVL', 'PWD', 'OLDPWD', 'mem', 'uml_dir']
 
 let launcher: Uint8Array | undefined
 

@@ -2,6 +2,8 @@
  * The name server of a service of Compose, at Docker's address 127.0.0.11. It answers from /etc/hosts, and passes other questions
  * to the addresses in the line `# servers:` of /etc/resolv.conf. It reads both files for each question.
  *
+ *     name-server [--service-has-port-53]
+ *
  * The program ends when its sockets are ready, and a child serves them. `npm run native` compiles this file; the library has an
  * entry point and needs no other.
  */
@@ -381,17 +383,26 @@ static long open_bound(int transport, int port)
     struct sockaddr_in address = {.sin_family = inet, .sin_port = __builtin_bswap16(port), .sin_addr = {own_address}};
     long socket = sys(socket, inet, transport | O_NONBLOCK);
     int yes = 1;
-    if (transport == stream)
-        sys(setsockopt, socket, socket_level, reuse_address, &yes, sizeof yes);
+    sys(setsockopt, socket, socket_level, reuse_address, &yes, sizeof yes);
     return sys(bind, socket, &address, sizeof address) ?: socket;
 }
 
-__attribute__((used)) static void run(void)
+/*
+ * Without the redirection, a name server of the service needs the same port. Over UDP, it can share the port by SO_REUSEADDR, but
+ * never over TCP. The stack begins with the number of arguments.
+ */
+__attribute__((used)) static void run(long *stack)
 {
-    int port = redirect_dns_port() ? hidden_port : dns_port;
-    struct pollfd sockets[2] = {{open_bound(datagram, port), POLLIN, 0}, {open_bound(stream, port), POLLIN, 0}};
-    if (sockets[0].fd < 0 || sockets[1].fd < 0 || sys(listen, sockets[1].fd, max_children))
+    bool is_redirected = redirect_dns_port(), has_own_server = stack[0] > 1;
+    if (!is_redirected && has_own_server)
         sys(exit, 1);
+    struct pollfd sockets[2] = {
+        {open_bound(datagram, is_redirected ? hidden_port : dns_port), POLLIN, 0},
+        {is_redirected ? open_bound(stream, hidden_port) : -1, POLLIN, 0},
+    };
+    if (sockets[0].fd < 0)
+        sys(exit, 1);
+    sys(listen, sockets[1].fd, max_children);
     if (sys(clone, SIGCHLD))
         sys(exit, 0);
     sys(setsid, 0);

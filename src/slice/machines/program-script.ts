@@ -91,7 +91,7 @@ export function programScript(entity: SpecEntity, program: ImageProgram): string
     isOneOff(entity)
       ? `exec_program() { exec ${tools}/sleep ${2 ** 31 - 1}; }`
       : `exec_program() { launch ${program.argv.map(quote).join(' ')}; }`,
-    ['prepare() { :', ...settingLines(entity), ...nameServerLines(entity), '}'].join('\n'),
+    ['prepare() { :', ...settingLines(entity), ...nameServerLines(entity, program), '}'].join('\n'),
     script,
     ...healthLines(tools, program.health)
   ]
@@ -106,8 +106,9 @@ function settingLines({ container }: SpecEntity): string[] {
   })
 }
 
-function nameServerLines(entity: SpecEntity): string[] {
-  return isService(entity) ? [`${nameServerFile(entity).path} </dev/null >/dev/null 2>&1`] : []
+function nameServerLines(entity: SpecEntity, { ports }: ImageProgram): string[] {
+  const flag = ports.some((port) => /^53(?:\/|$)/.test(port)) ? ' --service-has-port-53' : ''
+  return isService(entity) ? [`${nameServerFile(entity).path}${flag} </dev/null >/dev/null 2>&1`] : []
 }
 
 /** Returns the lines that wait for a health check while the process `$id` runs. */

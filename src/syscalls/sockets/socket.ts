@@ -32,14 +32,9 @@ export function socketArguments(
 }
 
 /**
- * Returns the descriptor of a socket that is bound to an address, which the caller closes. With `device`, it receives
- * only from that interface and from this host itself. Throws SyscallError.
+ * Binds a new socket of any namespace to an address, and returns it. With `device`, it receives only from that interface and
+ * from this host itself. Closes the socket and throws SyscallError if it fails.
  */
-export function openBoundSocket(protocol: keyof typeof types, ip: Ip, port: number, device?: string): number {
-  return bindSocket(openSocket(protocol, typeof ip === 'string'), protocol, ip, port, device)
-}
-
-/** As {@link openBoundSocket}, for a new socket of any namespace. It closes the socket if it fails. */
 export function bindSocket(
   socket: number,
   protocol: keyof typeof types,

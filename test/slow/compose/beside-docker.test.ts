@@ -39,11 +39,14 @@ const settings = [
 describe('VIOLIN', { concurrency: 3 }, () => {
   for (const [account, driver] of settings)
     for (const [index, [title, project]] of Object.entries(projects).entries())
-      test(`${title}: ${driver} of ${account}`, async () => {
-        const name = `${driver}-${account}-${index}`
-        const folder = writeFiles(join(work, name), filesOf(project, name))
-        execFileSync('chown', ['-R', `${account}:`, folder])
-        const engine = violinEngine(users[account].attempt, { name, folder, driver })
-        await project.play(new Player(engine), folder).finally(() => engine.down(['--volumes', '--no-trash']))
-      })
+      if (driver === 'netns' || project.needsNamespaces !== true)
+        test(`${title}: ${driver} of ${account}`, async () => {
+          const name = `${driver}-${account}-${index}`
+          const folder = writeFiles(join(work, name), filesOf(project, name))
+          execFileSync('chown', ['-R', `${account}:`, folder])
+          const engine = violinEngine(users[account].attempt, { name, folder, driver })
+          await project
+            .play(new Player(engine), folder)
+            .finally(() => engine.down(['--volumes', '--no-trash']))
+        })
 })

@@ -9,6 +9,8 @@ export interface Project {
   readonly services: Readonly<Record<string, object>>
   readonly files?: Readonly<Record<string, string>>
   readonly more?: object
+  /** The guide names a difference of virtual machines. */
+  readonly needsNamespaces?: true
   readonly play: (player: Player, folder: string) => Promise<void>
 }
 
@@ -470,6 +472,7 @@ const names: Record<string, Project> = {
       }
     },
     more: { networks: { default: subnet(3) } },
+    needsNamespaces: true,
     async play(p) {
       // A question for the address of `far` over TCP.
       const query = String.raw`\0\25\0\1\1\0\0\1\0\0\0\0\0\0\3far\0\0\1\0\1`
@@ -557,8 +560,17 @@ const loop: Record<string, Project> = {
       await p.once(['a', 'sh', '-c', 'cp /work/in /work/out; cp /work/in /log/all'], '0')
       assert.equal(readFileSync(`${folder}/work/out`, 'utf8'), 'input')
       await p.up()
+      await p.sees('a', 'cat /log/all', 'input')
+    }
+  },
+  'a one-off command shares the binds and volumes of running services': {
+    services: { a: { volumes: ['log:/log', './work:/work'] }, b: {} },
+    files: { 'work/in': 'input' },
+    async play(p) {
+      await p.up()
+      await p.run('a', 'touch /tmp/stays; echo first >/log/all')
       await p.once(['a', 'sh', '-c', 'cat /log/all >/work/again'], '0')
-      await p.sees('a', 'cat /work/again', 'input')
+      await p.sees('a', 'cat /work/again; ls /tmp', 'first stays')
     }
   }
 }
