@@ -6335,6 +6335,13 @@ components:
             type: string
             minLength: 1
             maxLength: 256
+        removed:
+          maxItems: 5000
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 256
         recreated:
           maxItems: 5000
           type: array

@@ -219,6 +219,7 @@ export const topology: z.ZodType<Topology> = z.strictObject({
   grantsBinds: z.literal(true).exactOptional(),
   hasOwnVolumes: z.literal(true).exactOptional(),
   untouched: z.array(name).max(specLimits.entities).exactOptional(),
+  removed: z.array(name).max(specLimits.entities).exactOptional(),
   recreated: z.array(name).max(specLimits.entities).exactOptional(),
   hidesValues: z.literal(true).exactOptional(),
   labFolder: z.string().min(1).max(4_096).exactOptional(),

@@ -5,7 +5,7 @@ import { buildApp } from './app.ts'
 import { complete } from './complete.ts'
 import { createContext, type GlobalOptions, parseGlobalOptions, reportError } from './base/context.ts'
 import { helpText } from './base/help.ts'
-import { standardArguments } from './habits/accepted.ts'
+import { standardArguments, withOneOffCommand } from './habits/accepted.ts'
 import { overview } from './overview.ts'
 import { helpCommandFor } from './base/usage-errors.ts'
 import { print, reportParagraph } from '#terminal/print.ts'
@@ -20,7 +20,7 @@ function exitOnClosedPipe(error: NodeJS.ErrnoException): void {
 async function main(args: readonly string[]): Promise<number> {
   let debug = args.includes('--debug')
   try {
-    const options = parseGlobalOptions(args, process.env)
+    const options = parseGlobalOptions(withOneOffCommand(args), process.env)
     debug = options.debug
     const standard = standardArguments(options.args)
     const [verb, ...others] = standard

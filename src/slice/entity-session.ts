@@ -9,6 +9,8 @@ import { type EntityEntry, isAlive, type MachineRun } from './entity-state.ts'
 import type { Hold } from './machines/hold.ts'
 import { launchCommand } from './machines/launch.ts'
 import { isOneOff } from '#core/spec/service-words.ts'
+import { oneOffPidPath } from '#core/routing/config-paths.ts'
+import { toolsOf } from '#images/layout.ts'
 
 /** Returns the function that serves a session over a stream. Throws ViolinError. */
 export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionRequest): (stream: Duplex) => void {
@@ -40,8 +42,11 @@ function commandOf({ spec, program }: MachineRun, request: SessionRequest): Sess
   const { user, asService, argv, terminal } = request
   if (user === undefined && asService !== true) return request
   const options = { user, hasTerminal: terminal !== undefined }
-  const usual = (isOneOff(spec) ? program()?.argv : undefined) ?? ['sh', '-l']
-  return { ...request, argv: launchCommand(spec, program(), argv.length > 0 ? argv : usual, options) }
+  const launch = (words: readonly string[]): string[] => launchCommand(spec, program(), words, options)
+  if (argv.length > 0 || !isOneOff(spec))
+    return { ...request, argv: launch(argv.length > 0 ? argv : ['sh', '-l']) }
+  const storingId = [`${toolsOf(spec)}/sh`, '-c', `echo $$ >${oneOffPidPath}; exec "$@"`, 'sh']
+  return { ...request, argv: [...storingId, ...launch(program()?.argv ?? [])] }
 }
 
 /** Runs a check. Returns null if the machine stands still before or during that. Throws ViolinError. */

@@ -10,7 +10,6 @@ export function standardArguments(args: readonly string[]): readonly string[] {
   const [verb = '', ...rest] = args
   if (verb === 'version' && rest.length === 0) return ['--version']
   if (verb === 'exec') return [verb, ...withEndOfFlags(rest)]
-  if (verb === 'one-off') return [verb, ...withServiceLast(rest)]
   if (verb === 'logs') return args.flatMap((arg) => (/^-n\d+$/.test(arg) ? ['-n', arg.slice(2)] : arg))
   if (verb === 'fault' && rest[0] === 'clock') return withOffsetLast(args)
   if (verb === 'daemon' && rest[0] === 'status') return rest
@@ -48,12 +47,15 @@ function withEndOfFlags(args: readonly string[], prefix: readonly string[] = [])
 
 const oneOffValueFlags = /^(?:-[feu]|--(?:file|env|user|profile|env-file|pull|set|driver|name|dir))$/
 
-/** As in Compose, all words after the service belong to the command. The machine is always removed, so `--rm` says nothing. */
-function withServiceLast(args: readonly string[]): readonly string[] {
-  const at = args.findIndex(
-    (arg, index) => !arg.startsWith('-') && !oneOffValueFlags.test(args[index - 1] ?? '')
+/**
+ * As in Compose, all words after the service of `one-off` belong to its command, even `--dir`. The machine is always removed, so
+ * `--rm` says nothing.
+ */
+export function withOneOffCommand(args: readonly string[]): readonly string[] {
+  const [verb = 0, at] = args.flatMap((arg, index) =>
+    arg.startsWith('-') || oneOffValueFlags.test(args[index - 1] ?? '') ? [] : [index]
   )
-  if (at < 0) return args
+  if (args[verb] !== 'one-off' || at === undefined) return args
   const flags = args.slice(0, at).filter((arg) => !['--rm', '--', '-i', '-t', '-it'].includes(arg))
   return [...flags, '--', args[at] as string, ...args.slice(args[at + 1] === '--' ? at + 2 : at + 1)]
 }

@@ -48,8 +48,11 @@ export function writesQuestion(asking: Asking): ConfirmOutside {
 }
 
 /** Asks for the ports of a topology. A script only gets their list. Throws ViolinError `refused`. */
-export async function confirmPorts(asking: Asking, { name, entities }: Topology): Promise<void> {
-  const ports = entities.flatMap(({ jetway }) => jetway?.ports ?? [])
+export async function confirmPorts(
+  asking: Asking,
+  { name, entities, untouched = [] }: Topology
+): Promise<void> {
+  const ports = entities.flatMap((one) => (untouched.includes(one.name) ? [] : (one.jetway?.ports ?? [])))
   reportList(`${name} opens ports of this host:`, ports.map(describePort))
   await askOnce(asking, name, ports)
 }

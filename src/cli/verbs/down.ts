@@ -21,6 +21,7 @@ import {
   violinNameFlag,
   yesFlag
 } from '../base/flags.ts'
+import { composeFlags, projectSettings } from '../base/compose-flags.ts'
 
 /** Names that a question or an error lists. */
 const maxNamed = 5
@@ -33,6 +34,8 @@ export const down: Command = defineCommand({
   },
   flags: {
     ...setFlag,
+    profile: { ...composeFlags.profile, brief: 'As in Compose; the services of all profiles are removed' },
+    envFile: composeFlags.envFile,
     ...violinNameFlag,
     volumes: switchFlag('Also move its named volumes to the trash'),
     ...noTrashFlag,
@@ -52,7 +55,7 @@ export const down: Command = defineCommand({
     }
   ],
   async func(
-    { yes = false, 'no-trash': noTrash, volumes = false, timeout, json = false, set, name: chosen },
+    { yes = false, 'no-trash': noTrash, volumes = false, timeout, json = false, name: chosen, ...settings },
     given
   ) {
     // Machines run without a daemon, but only a daemon can delete them.
@@ -60,7 +63,9 @@ export const down: Command = defineCommand({
     const target =
       chosen ?? given ?? (topologyFilesIn('.').length > 0 || findComposeFile('.') !== null ? '.' : null)
     const name =
-      target === null ? await onlyViolin(this) : await resolveViolin(this.service, target, new Map(set))
+      target === null
+        ? await onlyViolin(this)
+        : await resolveViolin(this.service, target, projectSettings(settings, []).variables)
     if (volumes && (await hasOnlyVolumes(this, name)))
       return showProgress(
         this.service.removeVolumes({ violin: name }),

@@ -3,11 +3,11 @@ import { resolve } from 'node:path'
 import { aborted } from 'node:util'
 import type { Progress } from '#api/results.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { removeOneOff } from '#client/lifecycle/one-off.ts'
-import { prepareApply } from '#client/lifecycle/source.ts'
+import { removeOneOff, signalOneOff } from '#client/lifecycle/one-off.ts'
+import { prepareApply, type PreparedApply } from '#client/lifecycle/source.ts'
 import { runSession } from '#client/streams/session.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { SessionRequest } from '#core/base/session.ts'
+import type { SessionTarget } from '#core/base/session.ts'
 import { oneOffName } from '#importer/formats/compose/choice.ts'
 import { userFields } from '#library/exec.ts'
 import { type Command, defineCommand } from '../base/command.ts'
@@ -23,7 +23,6 @@ import {
   violinNameFlag,
   yesFlag
 } from '../base/flags.ts'
-import { untilInterrupted } from '../base/interruption.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 import { ensureHost } from '../base/setup.ts'
 import { hasTerminal, runOnTerminal } from '../base/terminal.ts'
@@ -35,7 +34,7 @@ const interruptedStatus = 130
 
 export const oneOff: Command = defineCommand({
   docs: {
-    brief: 'Run a command in a new machine of a Compose service, and remove that',
+    brief: 'Run a command in a temporary machine of a Compose service',
     customUsage: ['[FLAG...] SERVICE [CMD...]'],
     fullDescription:
       "As `docker compose run --rm`: starts the dependencies of the service, and then a machine with its image, variables, volumes and networks, but without its ports. CMD replaces the service's `command:`. Exits with the status of the command."
@@ -82,30 +81,55 @@ export const oneOff: Command = defineCommand({
     const violin = request.topology.name
     await confirmPorts(asking, request.topology)
     if (!yes) await confirmOtherLab(this, request)
-    const lifecycle = lifecycleOf(this)
-    using interrupted = untilInterrupted()
-    const { signal } = interrupted
-    try {
-      const rows = await prepared.apply(lifecycle, true, undefined)
-      await Promise.race([showProgress(warningsOf(rows), false, `starting ${entity}`), aborted(signal, this)])
-      process.exitCode = await run(
-        this,
-        { violin, entity, argv: [], asService: true },
-        noTty !== true,
-        signal
-      )
-    } catch (error: unknown) {
-      if (!signal.aborted) throw error
-      process.exitCode = interruptedStatus
-    } finally {
-      await showProgress(
-        warningsOf(removeOneOff(this.service, lifecycle, violin, entity)),
-        false,
-        `removing ${entity}`
-      )
-    }
+    process.exitCode = await runAndRemove(this, prepared, { violin, entity }, noTty !== true && hasTerminal())
   }
 })
+
+/** Returns the exit status. The first signal goes to the command, and any further one ends it. */
+async function runAndRemove(
+  context: Context,
+  prepared: PreparedApply,
+  machine: SessionTarget,
+  onTerminal: boolean
+): Promise<number> {
+  const { service } = context
+  const lifecycle = lifecycleOf(context)
+  const ended = new AbortController()
+  const { signal } = ended
+  let passesSignal = false
+  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+    process.on(name, () => {
+      const end = (): void => ended.abort()
+      if (passesSignal && name !== 'SIGHUP') signalOneOff(service, machine, name).catch(end)
+      else end()
+      passesSignal = false
+    })
+  // Other commands exit at once when their reader has gone.
+  for (const stream of [process.stdout, process.stderr])
+    stream.removeAllListeners('error').on('error', () => ended.abort())
+  try {
+    const rows = await prepared.apply(lifecycle, true, undefined)
+    await Promise.race([
+      showProgress(warningsOf(rows), false, `starting ${machine.entity}`),
+      aborted(signal, ended)
+    ])
+    signal.throwIfAborted()
+    passesSignal = true
+    const request = { ...machine, argv: [], asService: true } as const
+    const streams = { input: process.stdin, output: process.stdout, errors: process.stderr, signal }
+    const running = onTerminal ? runOnTerminal(service, request) : runSession(service, request, streams)
+    return await Promise.race([running, aborted(signal, ended).then(() => interruptedStatus)])
+  } catch (error: unknown) {
+    if (!signal.aborted) throw error
+    return interruptedStatus
+  } finally {
+    await showProgress(
+      warningsOf(removeOneOff(service, lifecycle, machine)),
+      false,
+      `removing ${machine.entity}`
+    )
+  }
+}
 
 /** As in Compose, a name alone passes the variable of the environment. */
 function variablesOf(words: readonly string[]): Map<string, string> {
@@ -131,20 +155,4 @@ function fileVariable(files: readonly string[]): (readonly [string, string])[] {
 /** The output belongs to the command. */
 async function* warningsOf(rows: AsyncIterable<Progress>): AsyncGenerator<Progress> {
   for await (const row of rows) if (row.kind === 'warning' || row.kind === 'waiting') yield row
-}
-
-function run(
-  { service }: Context,
-  request: SessionRequest,
-  wantsTerminal: boolean,
-  signal: AbortSignal
-): Promise<number> {
-  signal.throwIfAborted()
-  if (wantsTerminal && hasTerminal()) return runOnTerminal(service, request)
-  return runSession(service, request, {
-    input: process.stdin,
-    output: process.stdout,
-    errors: process.stderr,
-    signal
-  })
 }

@@ -53,14 +53,14 @@ export interface RunningMachine {
 
 /** Returns the machines that keep their values. `images`: this host's images by name. */
 export function findInherited(
-  { entities }: Topology,
+  { entities, untouched = [] }: Topology,
   readings: ReadonlyMap<string, Reading>,
   machines: ReadonlyMap<string, RunningMachine>,
   images: ReadonlyMap<string, ImageHash>,
   update: Update
 ): Inherited[] {
   return entities.filter(isMachine).flatMap((entry) => {
-    const machine = machines.get(entry.name)
+    const machine = untouched.includes(entry.name) ? undefined : machines.get(entry.name)
     if (machine === undefined || !isDeepEqual(entry.shared, machine.entity.shared)) return []
     const { entity: running, last, fileSets } = machine
     const wanted = valuesOf(entry)

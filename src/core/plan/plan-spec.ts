@@ -29,6 +29,8 @@ import { withFormerPower } from './untouched.ts'
 export interface SpecRequest {
   readonly topology: Topology
   readonly fileSets: readonly ImageHash[]
+  /** The file sets of each untouched entity. */
+  readonly untouchedSets?: ReadonlyMap<string, readonly ImageHash[]>
   /** The current specification, with the files of its entities. */
   readonly former: Spec | null
   readonly runs: ReadonlyMap<HostId, RunsRecord>
@@ -91,7 +93,10 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
   const started = startedBy(changes)
   const staying = inherited.filter(({ entity }) => !started.has(entity.name))
   if (staying.length < inherited.length) return planSpec({ ...request, inherited: staying }, crypto)
-  const kept = new Map(inherited.map(({ entity, fileSets }) => [entity.name, fileSets]))
+  const kept = new Map([
+    ...inherited.map(({ entity, fileSets }) => [entity.name, fileSets] as const),
+    ...(request.untouchedSets ?? [])
+  ])
   return { placement, spec: withFileSets(loaded, request.fileSets, kept), loaded, changes, inherited }
 }
 

@@ -319,7 +319,8 @@ function entityChange(
   if (before.generation !== after.generation) return { kind: 'restart', why: `moves: ${why}` }
   if (before.stopped === true && after.stopped !== true) return { kind: 'restart', why: 'it was stopped' }
   const causes = restartCauses(running, desired)
-  const changed = `changed: ${changedWords(before, after).join(', ')}`
+  const words = changedWords(before, after)
+  const changed = words.length === 0 ? 'recreated' : `changed: ${words.join(', ')}`
   if (causes.some((cause) => cause !== 'services' && cause !== 'nics'))
     return { kind: 'restart', why: changed }
   if (hasNewMtu(running.nics, desired.nics)) return { kind: 'restart', why: 'the MTU of a vNIC changed' }

@@ -53,6 +53,8 @@ export const settledPath = '/run/violin/settled'
 export const steppedPath = '/run/violin-clock-stepped'
 /** The last report of the watcher of the machine's program (core/status/program.ts). */
 export const programStatePath = '/run/violin/program.state'
+/** The process id of the command in the machine of `violin one-off`. */
+export const oneOffPidPath = '/run/violin/one-off.pid'
 /** The agent of a virtual machine passes the lines of this pipe to the slice. */
 export const reportsPath = '/run/violin/out'
 

@@ -88,8 +88,8 @@ export function stopGroups<T extends Pick<SpecEntity, 'name' | 'dependsOn'>>(mac
   return [machines.filter(({ name }) => !needed.has(name)), ...stopGroups(later)]
 }
 
-function unfinished({ state, restarts }: ProgramStatus): Verdict {
-  return { kind: state === 'running' && restarts === 0 ? 'working' : 'waiting' }
+function unfinished({ state }: ProgramStatus): Verdict {
+  return { kind: state === 'running' ? 'working' : 'waiting' }
 }
 
 function endOf({ exitStatus }: ProgramStatus): string {

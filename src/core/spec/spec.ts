@@ -209,8 +209,10 @@ export interface Topology extends ViolinWords {
   readonly hasOwnVolumes?: true
   /** The user of the applying host permits its binds. A topology that a daemon returns never has this field. */
   readonly grantsBinds?: true
-  /** In a request: these entities stay as they are, with their images, and even if they have failed or are stopped. */
+  /** In a request: these entities stay as the record has them, even if they have failed or are stopped (plan/untouched.ts). */
   readonly untouched?: readonly string[]
+  /** In a request: only these entities are removed, and all others that the topology lacks are untouched. */
+  readonly removed?: readonly string[]
   /** In a request: these machines restart as if they had changed. */
   readonly recreated?: readonly string[]
   /** For a lab of another tool: its folder on the host that applies it. */

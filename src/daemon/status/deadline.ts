@@ -1,31 +1,41 @@
 /** The time limit of a command that starts machines. */
 export class Deadline implements Disposable {
   readonly #abort = new AbortController()
-  readonly #timer: NodeJS.Timeout
   readonly #outlastsServices: boolean
-  #isWorking = false
+  #remainingMs: number
+  /** Null: the time does not count now. */
+  #running: { readonly since: number; readonly timer: NodeJS.Timeout } | null = null
 
   constructor(timeoutMs: number, outlastsServices: boolean) {
     this.#outlastsServices = outlastsServices
-    this.#timer = setTimeout(() => this.#expire(), timeoutMs).unref()
+    this.#remainingMs = timeoutMs
+    this.#resume()
   }
 
   get signal(): AbortSignal {
     return this.#abort.signal
   }
 
-  /** Notes whether a job or a starting service is within its own time limits. */
+  /** The time in which a job or a starting service runs does not count. The pauses between its restarts do, so a loop ends. */
   setWorking(isWorking: boolean): void {
-    if (!this.#outlastsServices || this.signal.aborted) return
-    if (this.#isWorking && !isWorking) this.#timer.refresh()
-    this.#isWorking = isWorking
+    if (!this.#outlastsServices) return
+    if (isWorking) this.#pause()
+    else this.#resume()
   }
 
   [Symbol.dispose](): void {
-    clearTimeout(this.#timer)
+    this.#pause()
   }
 
-  #expire(): void {
-    if (!this.#isWorking) this.#abort.abort(new DOMException('The operation timed out.', 'TimeoutError'))
+  #resume(): void {
+    const expire = (): void => this.#abort.abort(new DOMException('The operation timed out.', 'TimeoutError'))
+    this.#running ??= { since: performance.now(), timer: setTimeout(expire, this.#remainingMs).unref() }
+  }
+
+  #pause(): void {
+    if (this.#running === null) return
+    clearTimeout(this.#running.timer)
+    this.#remainingMs = Math.max(0, this.#remainingMs - (performance.now() - this.#running.since))
+    this.#running = null
   }
 }

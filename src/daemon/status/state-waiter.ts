@@ -10,7 +10,7 @@ import { lacksOverlays } from '#core/files/copies.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { awaitedConditions, commandVerdict, describeProgram } from '#core/run/service-life.ts'
 import { isService } from '#core/spec/service-words.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
+import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Progress, ViolinState } from '#api/results.ts'
 import { namesRunningScript } from '#core/status/reasons.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -351,18 +351,27 @@ function inStartOrder({ spec }: ViolinView): SpecEntity[] {
  */
 function continuesStart(
   { spec: later, sharing }: ViolinView,
-  { spec }: ViolinView,
+  original: ViolinView,
   goal: StartGoal
 ): boolean {
+  const { spec } = original
   if (later === null || spec === null) return false
   if (goal.kind === 'named')
     return goal.names.every((name) => {
       const entity = findByName(later.entities, name)
       return entity !== undefined && entity.stopped !== true
     })
-  return sharing === null
-    ? differsOnlyInWaiting(later, spec)
-    : spec.entities.every(({ name }) => findByName(later.entities, name) !== undefined)
+  const { entities: awaited } = awaitedPart(original, goal).spec as Spec
+  if (sharing !== null) return awaited.every(({ name }) => findByName(later.entities, name) !== undefined)
+  if (!spec.entities.some(isService)) return differsOnlyInWaiting(later, spec)
+  // Commands for other services can run at the same time, and repeat jobs.
+  const partOf = ({ entities }: Spec): Spec => ({
+    ...spec,
+    entities: awaited
+      .flatMap(({ name }) => findByName(entities, name) ?? [])
+      .map(({ starts: _, ...rest }) => rest)
+  })
+  return differsOnlyInWaiting(partOf(later), partOf(spec))
 }
 
 function* reportFailure(

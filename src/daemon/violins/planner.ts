@@ -61,7 +61,6 @@ import { lastResortWarnings, leftOutNotes, withChosenHosts } from '#core/layout/
 import type { DistortedLinks } from '#core/wires/distorted-links.ts'
 import type { Volumes } from './volumes.ts'
 import { isOwnJetway } from '#core/spec/own-jetways.ts'
-import { withFormerImages } from '#core/plan/untouched.ts'
 import { assertCanReachInternet } from '../doors/internet.ts'
 
 /**
@@ -130,7 +129,11 @@ export class Planner {
     if (tooLarge !== null) throw new ViolinError('too-large', tooLarge, sizeRemedy)
     if (topology.entities.some(({ jetway }) => jetway?.mode === 'ports'))
       assertCanPublishPorts(this.#parts.host)
-    if (topology.entities.some(({ jetway }) => jetway?.toInternet === true)) await assertCanReachInternet()
+    const { untouched = [] } = topology
+    if (
+      topology.entities.some(({ name, jetway }) => jetway?.toInternet === true && !untouched.includes(name))
+    )
+      await assertCanReachInternet()
     const optional = topology.entities.filter((one) => one.optional === true)
     if (optional.length === 0) return this.#resolve(opened, existing, update)
     const problems = new Map<string, string>()
@@ -217,7 +220,7 @@ export class Planner {
     const hosts = await this.#placementHosts(topology, existing, update)
     const running = existing && this.#parts.images.topologyFiles.specOf(existing)
     const formerSpec = running && withoutWaiting(running)
-    const completeTopology = withGuests(this.#publishHere(withFormerImages(topology, formerSpec)), formerSpec)
+    const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
     const images = await this.#parts.images.findByName(topology.entities.map(({ image }) => image))
     const programs = this.#parts.images.programsOf(topology.entities, images)
     const entries = withInits(withPlainImages(topology, programs, []), programs, [])
@@ -234,6 +237,7 @@ export class Planner {
       hosts,
       inherited,
       fileSets,
+      untouchedSets: new Map(topology.untouched?.map((name) => [name, machines.get(name)?.fileSets ?? []])),
       runs,
       images,
       needs,

@@ -46,7 +46,7 @@ import {
 import { draftVersion } from './version-draft.ts'
 import { type BindGrant, noGrant } from '#core/files/bind-grants.ts'
 import type { Binds } from '../files/binds.ts'
-import { withFormerPower } from '#core/plan/untouched.ts'
+import { withFormerPower, withUntouched } from '#core/plan/untouched.ts'
 
 /**
  * Maximum number of other members that keep the deletion of a VIOLIN when its owner leaves the mesh. They pass the
@@ -66,6 +66,7 @@ interface Tried extends Planned, Forecast {
   /** The spec to sign. */
   readonly next: Spec
   readonly grant: BindGrant
+  readonly untouched: readonly string[]
 }
 
 export class Topologies {
@@ -208,10 +209,7 @@ export class Topologies {
           : 'it gets this version when it is reachable again'
       yield { kind: 'warning', text: `${name} ${why}: ${later}` }
     }
-    const ignored = new Map([
-      ...away,
-      ...(topology.untouched ?? []).map((name) => [name, 'untouched'] as const)
-    ])
+    const ignored = new Map([...away, ...planned.untouched.map((name) => [name, 'untouched'] as const)])
     const goal = {
       kind: 'all',
       away: ignored,
@@ -346,16 +344,19 @@ export class Topologies {
   }
 
   async #resolve(opened: OpenedTopology, update: Update): Promise<Tried> {
-    const { topology } = opened
-    const existing = this.#planner.findExisting(topology.name)
+    const existing = this.#planner.findExisting(opened.topology.name)
     this.#editor.assertOwnerValid(existing)
-    const planned = await this.#planner.resolve(opened, existing, update)
+    const topology = withUntouched(
+      opened.topology,
+      existing && this.#parts.images.topologyFiles.specOf(existing)
+    )
+    const planned = await this.#planner.resolve({ ...opened, topology }, existing, update)
     const grant = this.#parts.binds.grantFor(existing, topology, planned.loaded)
     const next = await this.#nextSpec(topology, planned, update !== 'none')
     const afterMoves = { spec: withoutFormerHosts(next), loaded: withoutFormerHosts(planned.loaded) }
     const forecast = await this.#parts.dryRuns.ofVersion({ ...planned, ...afterMoves }, topology.labFolder)
     const warnings = [...forecast.displaced, ...planned.warnings, ...forecast.warnings]
-    return { ...planned, ...forecast, warnings, next, grant }
+    return { ...planned, ...forecast, warnings, next, grant, untouched: topology.untouched ?? [] }
   }
 
   /**

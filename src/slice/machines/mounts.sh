@@ -81,6 +81,7 @@ make_read_only() {
 # spare_from_root [PATH…] keeps paths writable in a read-only root, and the files that VIOLIN writes.
 spare_from_root() {
   local path
+  mkdir -p /var/lib/violin
   for path in /run /violin /var/lib/violin /etc/resolv.conf "$@"; do
     [ ! -e "$path" ] || [ "$path" = /etc/hosts ] || mount -o rbind "$path" "$path"
   done

@@ -10,6 +10,7 @@ for (const [title, program, expected] of [
   ['is starting', { ...running, health: 'starting' }, 'met working working working working'],
   ['is healthy', { ...running, health: 'healthy' }, 'met met working met working'],
   ['is unhealthy', { ...running, health: 'unhealthy' }, 'met failed working met working'],
+  ['runs again', { ...running, restarts: 1, health: 'starting' }, 'met working working working working'],
   ['has no check', running, 'met failed working met working'],
   [
     'keeps restarting',

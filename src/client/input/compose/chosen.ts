@@ -16,65 +16,65 @@ export function textOfChosen({ content, others }: Converted): string {
   return JSON.stringify({ ...content, hosts: Object.fromEntries(hosts) as unknown })
 }
 
-/** `parsed` comes from {@link textOfChosen}. A one-off command that runs is never touched. */
+/** `parsed` comes from {@link textOfChosen}. As in Compose, a service keeps running when its profile is off. */
 export function withUnchosen(
   parsed: Topology,
   running: Topology | null,
-  { chosen, others }: Converted,
+  { chosen, others, inactive }: Converted,
   { services, recreates = false, withoutDependencies = false }: Choice
 ): Topology {
+  const isWhole = services.length === 0
   const machines = [...chosen.values()].flat()
-  // A replica that the file no longer has is known only by its alias.
-  const isChosen = (entity: TopologyEntity): boolean =>
-    machines.includes(entity.name) ||
-    targetsOf(entity).some((name) => machines.includes(name)) ||
-    (isService(entity) && !others.includes(entity.name) && aliasesOf(entity).some((name) => chosen.has(name)))
-  const untouched = (running?.entities ?? []).filter((entity) =>
-    services.length === 0 ? isOneOff(entity) : !isChosen(entity)
+  const former = running?.entities ?? []
+  const known = [...machines, ...others]
+  const concerned = withJetways(former, [...machines, ...machinesOf(former, [...chosen.keys()], known)])
+  const idle = withJetways(former, machinesOf(former, inactive, known))
+  const untouched = former.filter((one) =>
+    isWhole ? idle.has(one.name) || isOneOff(one) : !concerned.has(one.name)
   )
+  const omitted = withJetways(parsed.entities, others)
   const own = parsed.entities.filter(
-    (entity) =>
-      !others.includes(entity.name) &&
-      findByName(untouched, entity.name) === undefined &&
-      (services.length === 0 || targetsOf(entity).every((name) => !others.includes(name)))
+    ({ name }) => !omitted.has(name) && findByName(untouched, name) === undefined
   )
   const isAwaited = (name: string): boolean =>
-    !(withoutDependencies && services.length > 0) && findByName(own, name) !== undefined
-  const ordered = own.map((entity) =>
-    entity.after ? { ...entity, after: entity.after.filter(isAwaited) } : entity
+    (isWhole || !withoutDependencies) && findByName(own, name) !== undefined
+  const ordered = own.map((one) => (one.after ? { ...one, after: one.after.filter(isAwaited) } : one))
+  const used = new Set(untouched.flatMap(({ nics }) => nics.map(({ lan }) => lan)))
+  const lans = running?.lans.filter(
+    ({ name }) => used.has(name) && findByName(parsed.lans, name) === undefined
   )
-  const recreated = services.length === 0 ? machines : services.flatMap((name) => chosen.get(name) ?? [])
   return {
-    ...withUntouched({ ...parsed, entities: ordered }, running, untouched),
-    ...(recreates && { recreated })
+    ...parsed,
+    lans: [...parsed.lans, ...(lans ?? [])],
+    entities: [...ordered, ...untouched],
+    ...(untouched.length > 0 && { untouched: untouched.map(({ name }) => name) }),
+    ...(!isWhole && { removed: [...concerned].filter((name) => findByName(own, name) === undefined) }),
+    ...(recreates && { recreated: isWhole ? machines : services.flatMap((name) => chosen.get(name) ?? []) })
   }
 }
 
 /** Returns the running VIOLIN without one of its machines. */
 export function withoutMachine(running: Topology, machine: string): Topology {
   const entities = running.entities.filter(({ name }) => name !== machine)
-  return { ...running, entities, untouched: entities.map(({ name }) => name) }
+  return { ...running, entities, untouched: entities.map(({ name }) => name), removed: [machine] }
 }
 
-/** Adds these entities with their vLANs. The former order stays, because it decides the order of names and gateways. */
-function withUntouched(
-  topology: Topology,
-  running: Topology | null,
-  untouched: readonly TopologyEntity[]
-): Topology {
-  if (running === null || untouched.length === 0) return topology
-  const used = new Set(untouched.flatMap(({ nics }) => nics.map(({ lan }) => lan)))
-  const lans = running.lans.filter(
-    ({ name }) => used.has(name) && findByName(topology.lans, name) === undefined
-  )
-  const places = new Map(running.entities.map(({ name }, index) => [name, index]))
-  const placeOf = ({ name }: TopologyEntity): number => places.get(name) ?? places.size
-  return {
-    ...topology,
-    lans: [...topology.lans, ...lans],
-    entities: [...topology.entities, ...untouched].toSorted((a, b) => placeOf(a) - placeOf(b)),
-    untouched: untouched.map(({ name }) => name)
-  }
+/** Returns the running machines of some services, other than the `known` ones of the file. A replica has its service as an alias. */
+function machinesOf(
+  entities: readonly TopologyEntity[],
+  services: readonly string[],
+  known: readonly string[]
+): string[] {
+  return entities
+    .filter((entity) => isService(entity) && !known.includes(entity.name))
+    .filter((entity) => [entity.name, ...aliasesOf(entity)].some((name) => services.includes(name)))
+    .map(({ name }) => name)
+}
+
+/** Adds the jetways that publish ports of these machines. */
+function withJetways(entities: readonly TopologyEntity[], machines: readonly string[]): Set<string> {
+  const jetways = entities.filter((entity) => targetsOf(entity).some((name) => machines.includes(name)))
+  return new Set([...machines, ...jetways.map(({ name }) => name)])
 }
 
 /** Returns the machines whose ports a jetway publishes. */

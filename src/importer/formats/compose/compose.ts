@@ -75,7 +75,8 @@ export function readProject(reader: ComposeReader, choice: Choice = { services: 
   const networks = readNetworks(reader)
   for (const service of services)
     checkReferences(reader, service, { all, active, networks: networks.map((one) => one.name) })
-  return withOneOff({ name, services, networks, extension: readExtension(reader, [], '') }, choice)
+  const inactive = all.filter((service) => !active.includes(service))
+  return withOneOff({ name, services, inactive, networks, extension: readExtension(reader, [], '') }, choice)
 }
 
 function checkReferences(

@@ -39,6 +39,7 @@ export interface Converted {
   readonly chosen: ReadonlyMap<string, readonly string[]>
   /** The machines of the other services. */
   readonly others: readonly string[]
+  readonly inactive: Project['inactive']
   /** The vLANs of the networks that are not `internal`. */
   readonly outerLans: readonly string[]
   /** The published ports, in the form of a jetway, whose port of the host only stands for a free one. */
@@ -113,6 +114,7 @@ class Conversion {
       builds: this.#builds.of(chosen),
       chosen: new Map(chosen.map((service) => [service.name, this.#machinesOf(service.name)])),
       others: services.flatMap((service) => (chosen.includes(service) ? [] : this.#machinesOf(service.name))),
+      inactive: this.#project.inactive,
       outerLans: networks.flatMap((network) =>
         network.isInternal ? [] : (this.#names.lans.get(network.name) ?? [])
       ),

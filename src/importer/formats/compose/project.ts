@@ -12,6 +12,8 @@ export type Extension<T> = { readonly [Key in keyof T]?: Copied }
 export interface Project {
   readonly name: string
   readonly services: readonly Service[]
+  /** The names of the services whose profiles are off. */
+  readonly inactive: readonly string[]
   /** Also those that no service uses. */
   readonly networks: readonly Network[]
   readonly extension: Extension<TopologyFile>

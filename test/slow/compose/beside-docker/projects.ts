@@ -406,6 +406,9 @@ const wholes: Record<string, Project> = {
       await p.up('--profile', 'debug')
       await p.reaches('debug', 'running')
       await p.reaches('tools', 'none')
+      await p.run('debug', 'touch /tmp/stays')
+      await p.up()
+      await p.sees('debug', 'ls /tmp', 'stays')
     }
   },
   'files of variables replace .env, and name each other': {
@@ -535,7 +538,7 @@ const loop: Record<string, Project> = {
     },
     async play(p) {
       await p.once(['a'], '0 entry own')
-      await p.once(['a', 'other', '-e'], '0 entry other -e')
+      await p.once(['a', 'other', '-e', '--debug'], '0 entry other -e --debug')
       await p.reaches('a', 'none')
       await p.once(
         [
@@ -561,6 +564,19 @@ const loop: Record<string, Project> = {
       assert.equal(readFileSync(`${folder}/work/out`, 'utf8'), 'input')
       await p.up()
       await p.sees('a', 'cat /log/all', 'input')
+    }
+  },
+  'one-off commands run at the same time': {
+    services: { a: { configs: ['note'], ...afterJob }, job: sh('true') },
+    files: { note: 'note' },
+    more: { configs: { note: { file: 'note' } } },
+    async play(p) {
+      await p.up()
+      const script =
+        'touch /log/$0; until [ -e /log/1 -a -e /log/2 -a -e /log/3 ]; do sleep 0.2; done; cat /note'
+      await Promise.all(
+        ['1', '2', '3'].map((id) => p.once(['--no-deps', 'a', 'sh', '-c', script, id], '0 note'))
+      )
     }
   },
   'a one-off command shares the binds and volumes of running services': {
