@@ -1,4 +1,4 @@
-/** Runs the check of `ready:` and the health check of a service, for all drivers. core/run/health.ts decides. */
+/** Runs the check of `ready:` and the health check of a service, for all drivers. core/status/health.ts decides. */
 import { reasonOf } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { redactOutput } from '#core/base/secrets.ts'
@@ -11,7 +11,7 @@ import {
   readyTimings,
   type Timings,
   timingsOf
-} from '#core/run/health.ts'
+} from '#core/status/health.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsOf } from '#images/layout.ts'

@@ -1,5 +1,5 @@
 /** Connects the checks of one run of a machine (checks.ts) to its state. */
-import type { Health } from '#core/run/health.ts'
+import type { Health } from '#core/status/health.ts'
 import type { ProgramReport } from '#core/status/program.ts'
 import { readyNotice } from '#core/status/reasons.ts'
 import type { ImageProgram } from '#images/container/program.ts'

@@ -1,7 +1,7 @@
 /** Keeps what a machine reports about its program and its disk, the result of its health check, and the offset of its clock. */
 import { activeFaults, type MachineFaults } from '#core/status/machine-faults.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
-import type { Health } from '#core/run/health.ts'
+import type { Health } from '#core/status/health.ts'
 import { type ProgramReport, type ProgramStatus, settledMs } from '#core/status/program.ts'
 import type { EntityStatus } from './status.ts'
 

@@ -49,7 +49,7 @@ describe('in 80 columns', () => {
   it('fits the list of all commands', async () => {
     const { text } = (await overview(['--help', '--all'])) ?? assert.fail()
     assertFits(text)
-    const listed = Array.from(text.matchAll(/^  ([a-z]+) /gm), ([, name]) => name)
+    const listed = Array.from(text.matchAll(/^  ([a-z-]+) /gm), ([, name]) => name)
     assert.deepEqual(new Set(listed), new Set(commandsBelow(app.root).map(([verb]) => verb)))
   })
 

@@ -6,7 +6,7 @@ import { namesProgram } from '#core/spec/programs.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
 import { runSession } from '../streams/session.ts'
-import { stopGroups } from '#core/run/service-life.ts'
+import { stopGroups } from '#core/status/service-life.ts'
 import { stopGraceMs } from '#core/spec/service-words.ts'
 
 /** Time for the shutdown scripts of one machine. */

@@ -23,7 +23,7 @@ import {
   type SpecNic,
   withNewFiles
 } from '../spec/spec.ts'
-import { withNextStart } from '../run/service-life.ts'
+import { isService } from '../spec/service-words.ts'
 
 /** Change of a link: resets it if requested, then sets values and plugs the cable in or out. */
 export interface LinkEdit {
@@ -75,6 +75,11 @@ export function withPower(spec: Spec, name: string, on: boolean, ranOn: HostId |
     return withEntity(spec, { ...rest, stopped: true })
   const hosts = [ranOn, ...entity.hosts.filter((host) => host !== ranOn)]
   return withEntity(spec, { ...rest, hosts, stopped: true })
+}
+
+/** Returns a service that runs its program again. Any other machine runs its program at each of its own starts. */
+export function withNextStart(entity: SpecEntity): SpecEntity {
+  return isService(entity) ? { ...entity, starts: (entity.starts ?? 0) + 1 } : entity
 }
 
 /** Gives up the files that an entity keeps, and its anonymous volumes. Throws ViolinError `unknown-entity`. */

@@ -3,7 +3,11 @@ import { withoutPrefixLength } from '../layout/addresses.ts'
 import { aliasesOf } from '../spec/aliases.ts'
 import { isService } from '../spec/service-words.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
-import type { NameRow } from './reachable-names.ts'
+
+interface NameRow {
+  readonly name: string
+  readonly ip: string
+}
 
 /** A name of the machine `entity` on one of its vLANs. */
 export interface ServiceName extends NameRow {

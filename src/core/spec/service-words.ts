@@ -55,6 +55,7 @@ export interface ServiceSettings {
 }
 
 const format = recordFormats.services
+const usualGraceMs = 10_000
 const maxEntries = 256
 /** A timer of Node ends at once above 24 days. */
 const maxDurationMs = 7 * 86_400_000
@@ -201,5 +202,5 @@ export function isOneOff({ container }: Machine): boolean {
 
 /** Returns the time for the program of a machine to end after its stop signal. */
 export function stopGraceMs({ container }: Machine): number {
-  return parseDurationMs(container?.service?.stopGrace ?? '') ?? 10_000
+  return parseDurationMs(container?.service?.stopGrace ?? '') ?? usualGraceMs
 }

@@ -29,7 +29,7 @@ import { describeLost } from '../records/superseded-versions.ts'
 import { mapInTurns } from '../records/map-in-turns.ts'
 import type { HostStatus } from './statuses.ts'
 import { conditionOf } from '#core/layout/start-order.ts'
-import { verdictOf } from '#core/run/service-life.ts'
+import { verdictOf } from '#core/status/service-life.ts'
 import type { Condition } from '#core/spec/service-words.ts'
 
 /** Status by host; null: the host does not answer; absent: it has not answered yet. */

@@ -16,7 +16,7 @@ const programFor = (config: ImageConfig['config']): ImageProgram =>
 
 test('a program keeps the settings of its image', () => {
   const program = programFor({
-    Env: ['A=b=c', 'not-valid=1', 'EMPTY'],
+    Env: ['A=b=c', 'a-b=1', 'EMPTY'],
     Entrypoint: ['/start'],
     Cmd: ['a b'],
     WorkingDir: 'srv',
@@ -27,7 +27,7 @@ test('a program keeps the settings of its image', () => {
     Healthcheck: { Test: ['CMD-SHELL', 'exit 0'], Interval: 5e9, Retries: 2, StartPeriod: 1e9 }
   })
   assert.deepEqual(program, {
-    env: { A: 'b=c', EMPTY: '' },
+    env: { A: 'b=c', 'a-b': '1', EMPTY: '' },
     argv: ['/start', 'a b'],
     entrypointWords: 1,
     hasInitFiles: true,
@@ -36,7 +36,12 @@ test('a program keeps the settings of its image', () => {
     stopSignal: 'QUIT',
     volumes: ['/data'],
     ports: ['80/tcp'],
-    health: { argv: ['/bin/sh', '-c', 'exit 0'], timeoutSeconds: 30, limitSeconds: 11 }
+    health: {
+      argv: ['/bin/sh', '-c', 'exit 0'],
+      timeoutSeconds: 30,
+      limitSeconds: 11,
+      timings: { interval: '5000ms', retries: 2, startInterval: '0ms', startPeriod: '1000ms', timeout: '0ms' }
+    }
   })
   assert.deepEqual(parseProgram(JSON.stringify(program)), program)
   for (const user of ['', 'root', '0', '0:0', 'root:root']) assert.equal(programFor({ User: user }).user, '')

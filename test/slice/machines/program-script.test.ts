@@ -11,6 +11,7 @@ import { programOf } from '#images/container/program.ts'
 import { programScript } from '#slice/machines/program-script.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { needs } from '../../support/abilities.ts'
+import { launcherFile } from '#slice/machines/launch.ts'
 
 const options = { ...needs('the guest system'), timeout: 60_000 }
 const commands = [
@@ -36,9 +37,12 @@ function machine(
   mkdirSync(join(folder, 'bin'))
   for (const command of commands) symlinkSync(busyboxPath, join(folder, 'bin', command))
   const program = programOf({ os: 'linux', architecture: 'amd64', rootfs: { diff_ids: [] }, config })
+  const launcher = launcherFile({ driver: 'uml' })
+  writeFileSync(join(folder, 'launch'), launcher.data, { mode: launcher.mode })
   const script = programScript({ driver: 'uml', image: { hash: '0' }, env: {} } as SpecEntity, program)
     .replaceAll('/usr/lib/violin/bin', join(folder, 'bin'))
     .replaceAll('/run/violin', folder)
+    .replaceAll(launcher.path, join(folder, 'launch'))
     .replace('/proc/sys/net/ipv4/ip_unprivileged_port_start', '/dev/null')
   writeFileSync(join(folder, 'program'), script, { mode: 0o755 })
   const run = (...verb: string[]): string[] => {

@@ -22,6 +22,7 @@ import type { Column } from './table.ts'
 /** A line without `violin`, and how to try it. */
 type Command = readonly [line: string, attempt: Attempt]
 
+const oneOffProject = 'name: once\nservices: { a: { x-violin: { image: tiny, on: closed } } }'
 const ctrlC = '\u0003'
 const leaveConsole = '\u001D'
 
@@ -129,7 +130,10 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
     'revoke admin --yes',
     'refuse admin --everywhere --yes'
   ),
-  'use a host that does not lend': [withFile('up job.yaml', 'job.yaml', jobTopology('closed'))],
+  'use a host that does not lend': [
+    withFile('up job.yaml', 'job.yaml', jobTopology('closed')),
+    withFile('one-off -f once.yaml a true', 'once.yaml', oneOffProject)
+  ],
   'use the mesh': [
     ...plain('ping admin', 'image pull small --from admin', 'image remove small', 'network join open'),
     ...plain('network portal open open', 'network portal close open', 'network exit use open'),

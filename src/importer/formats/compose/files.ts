@@ -14,8 +14,31 @@ import {
   type ProjectFile,
   withEntry
 } from './merge.ts'
-import type { ComposeReader } from './reader.ts'
 import { withMissingSpaces } from './lenient-yaml.ts'
+
+/** The computer of the user. All paths are absolute. */
+export interface Surroundings {
+  /** The folder of the Compose file. */
+  readonly folder: string
+  readonly environment: Readonly<Record<string, string | undefined>>
+  /** Values of `--set`, which have priority. */
+  readonly variables: ReadonlyMap<string, string>
+  /** Also records that the file uses this path. An `empty` folder has at most files that keep it in Git. */
+  readonly kindOf: (path: string) => 'missing' | 'file' | 'empty' | 'folder' | 'special'
+  /** Throws. */
+  readFile(path: string): Uint8Array
+}
+
+/** The methods of the project's reader (reader.ts) that work before the files are merged. */
+interface PartReader {
+  readonly surroundings: Surroundings
+  refuse(place: Part, problem: string, remedy: string): void
+  note(place: Part, text: string): void
+  text(place: Part): string | undefined
+  resolve(local: string, place: Part): string
+  variable(name: string, file: ProjectFile): string | undefined
+  readVariables(file: string, place: Part, earlier: ReadonlyMap<string, string>): Map<string, string>
+}
 
 export interface MainFile {
   readonly compose: Source
@@ -41,17 +64,17 @@ export function parseComposeYaml(text: string, file: string): Source {
 }
 
 /** Returns the whole project. The reader gets the problems. Throws ViolinError for a mistake in the YAML of a file. */
-export function loadProject(reader: ComposeReader, main: MainFile): Part {
+export function loadProject(reader: PartReader, main: MainFile): Part {
   return new Loader(reader, main).load()
 }
 
 class Loader {
-  readonly #reader: ComposeReader
+  readonly #reader: PartReader
   readonly #main: MainFile
   readonly #sources = new Map<string, Source>()
   #opened = 0
 
-  constructor(reader: ComposeReader, main: MainFile) {
+  constructor(reader: PartReader, main: MainFile) {
     this.#reader = reader
     this.#main = main
   }

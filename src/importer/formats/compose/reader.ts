@@ -8,22 +8,9 @@ import { decodeText, latin1Text } from '#core/base/text-file.ts'
 import type { Path } from '#topology/yaml/source.ts'
 import type { Note } from '../../foreign.ts'
 import { parseEnvFile, VariableError } from '../env-file.ts'
-import { loadProject, type MainFile } from './files.ts'
+import { loadProject, type MainFile, type Surroundings } from './files.ts'
 import { entriesOf, isList, type Part, partAt, type ProjectFile } from './merge.ts'
 import { composeReferences, interpolate, type LookUp } from './variables.ts'
-
-/** The computer of the user. All paths are absolute. */
-export interface Surroundings {
-  /** The folder of the Compose file. */
-  readonly folder: string
-  readonly environment: Readonly<Record<string, string | undefined>>
-  /** Values of `--set`, which have priority. */
-  readonly variables: ReadonlyMap<string, string>
-  /** Also records that the file uses this path. An `empty` folder has at most files that keep it in Git. */
-  readonly kindOf: (path: string) => 'missing' | 'file' | 'empty' | 'folder' | 'special'
-  /** Throws. */
-  readFile(path: string): Uint8Array
-}
 
 /** What a key means that has no counterpart in a topology. Null: it does not change the result. */
 export type Unsupported =

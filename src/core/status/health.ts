@@ -1,7 +1,7 @@
 /** The health of a program, as a function of its checks and their times. The rules and defaults are Docker's. */
 import { parseDurationMs } from '../base/duration.ts'
 import type { HealthSettings } from '../spec/service-words.ts'
-import type { HealthState } from '../status/program.ts'
+import type { HealthState } from './program.ts'
 
 export interface Timings {
   readonly intervalMs: number

@@ -8,9 +8,9 @@ import { exitResolver } from '#core/networks/exits.ts'
 import { errno, SyscallError } from '#syscalls/libc.ts'
 import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
-import type { Sources } from './answers.ts'
+import type { Sources } from '../dns/answers.ts'
 import { ContainerNames } from './container-names.ts'
-import { dnsPort, Forwarder, hostUpstreams } from './forwarder.ts'
+import { dnsPort, Forwarder, hostUpstreams } from '../dns/forwarder.ts'
 import {
   isResolvedHere,
   type LinkDns,
@@ -18,8 +18,8 @@ import {
   revertLinkDns,
   serversBehindResolved,
   setLinkDns
-} from './resolved.ts'
-import { type DnsServer, startDnsServer } from './server.ts'
+} from '../dns/resolved.ts'
+import { type DnsServer, startDnsServer } from '../dns/server.ts'
 
 /**
  * Not 53: a socket there would keep dnsmasq or Pi-hole from starting, which listen on all addresses. Below 1024, so that

@@ -6,7 +6,7 @@ import { containerBridges } from '../doors/container-bridges.ts'
 import { monitorNetwork } from '../doors/monitor.ts'
 import { OwnedTable } from '../doors/owned-table.ts'
 import { ipJson } from '../doors/tools.ts'
-import { type DnsServer, type DnsServerOptions, startDnsServer } from './server.ts'
+import { type DnsServer, type DnsServerOptions, startDnsServer } from '../dns/server.ts'
 
 const interfaceRows = z.array(
   z.object({ ifindex: z.number(), ifname: z.string(), addr_info: z.array(z.object({ local: z.string() })) })

@@ -1,7 +1,7 @@
-/** Decides when a service of Compose starts, and when `up` and its dependants have waited enough. */
+/** Decides when `up` and the dependants of a service of Compose have waited enough. */
 import { type Condition, isService } from '../spec/service-words.ts'
 import type { SpecEntity } from '../spec/spec.ts'
-import { isProgramFault, type ProgramStatus } from '../status/program.ts'
+import { isProgramFault, type ProgramStatus } from './program.ts'
 
 /** `working`: it is within its own time limits, so no default time-out applies. `reason` follows the name of the service. */
 export type Verdict =
@@ -9,11 +9,6 @@ export type Verdict =
   | { readonly kind: 'failed'; readonly reason: string }
 
 const met: Verdict = { kind: 'met' }
-
-/** Returns a service that runs its program again. Any other machine runs its program at each of its own starts. */
-export function withNextStart(entity: SpecEntity): SpecEntity {
-  return isService(entity) ? { ...entity, starts: (entity.starts ?? 0) + 1 } : entity
-}
 
 /** Judges the program of a running machine. A machine that is no service has no health, and so is healthy. */
 export function verdictOf(

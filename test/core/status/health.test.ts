@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Health, healthAfter, healthAtStart, nextAttempt, timingsOf } from '#core/run/health.ts'
+import { type Health, healthAfter, healthAtStart, nextAttempt, timingsOf } from '#core/status/health.ts'
 import type { HealthSettings } from '#core/spec/service-words.ts'
 
 /** Returns the changes of the state as `SECONDS STATE`, and when commands stop waiting. Checks take no time. */

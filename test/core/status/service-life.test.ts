@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { commandVerdict, stopGroups, verdictOf } from '#core/run/service-life.ts'
+import { commandVerdict, stopGroups, verdictOf } from '#core/status/service-life.ts'
 import { conditions } from '#core/spec/service-words.ts'
 
 const service: any = { container: { service: {} } }
