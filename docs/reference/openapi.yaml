@@ -6192,6 +6192,10 @@ components:
                         type: string
                         minLength: 1
                         maxLength: 256
+                      maxRestarts:
+                        type: integer
+                        minimum: 1
+                        maximum: 2147483648
                       ulimits:
                         type: object
                         propertyNames:

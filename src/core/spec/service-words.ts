@@ -33,6 +33,8 @@ export interface ServiceSettings {
   /** Without `SIG`. */
   readonly stopSignal?: string
   readonly stopGrace?: string
+  /** Limits `respawn: on-failure`. */
+  readonly maxRestarts?: number
   /** Each as `SOFT:HARD`; -1 is no limit. */
   readonly ulimits?: Readonly<Record<string, string>>
   readonly sysctls?: Readonly<Record<string, string>>
@@ -114,6 +116,11 @@ export const serviceWords: Words<ServiceSettings> = {
   stopGrace: {
     type: duration,
     brief: 'Time for the program to end after that signal (default: 10s)',
+    format
+  },
+  maxRestarts: {
+    type: { kind: 'integer', min: 1, max: 2 ** 31 },
+    brief: 'Restarts after which `respawn: on-failure` gives up',
     format
   },
   ulimits: {

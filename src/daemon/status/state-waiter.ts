@@ -369,7 +369,7 @@ function continuesStart(
     ...spec,
     entities: awaited
       .flatMap(({ name }) => findByName(entities, name) ?? [])
-      .map(({ starts: _, ...rest }) => rest)
+      .map(({ starts: _starts, ...rest }) => rest)
   })
   return differsOnlyInWaiting(partOf(later), partOf(spec))
 }
@@ -428,12 +428,9 @@ function startBlockers(violin: ViolinView, statuses: StatusMap): string[] {
     if (state === 'running') {
       const conditions = awaited.get(entity.name) ?? new Set()
       if (commandVerdict(entity, program, conditions).kind === 'met') return []
-      return [
-        {
-          name: entity.name,
-          cause: conditions.has('completed') || conditions.has('ended') ? 'not finished' : 'not healthy yet'
-        }
-      ]
+      const lack = conditions.has('completed') || conditions.has('ended') ? 'not finished' : 'not healthy yet'
+      const failure = program?.exitStatus ? `; it last ended with status ${program.exitStatus}` : ''
+      return [{ name: entity.name, cause: lack + failure }]
     }
     return [{ name: entity.name, cause: reason === '' ? state : `${state} (${reason})` }]
   })

@@ -71,6 +71,7 @@ export function programScript(entity: SpecEntity, program: ImageProgram): string
     violin_end_file: '/var/lib/violin/program.ended',
     violin_stop_signal: program.stopSignal,
     violin_respawn: respawnOf(entity),
+    violin_max_restarts: entity.container?.service?.maxRestarts ?? '',
     violin_output: outputPipe('program'),
     violin_pid_file: pidPath,
     violin_state_file: statePath,

@@ -6,7 +6,7 @@
 : "${violin_tools:?}" "${violin_folder?}" "${violin_start?}" "${violin_end_file:?}" "${violin_stop_signal:?}" "${violin_respawn:?}"
 : "${violin_output:?}" "${violin_pid_file:?}" "${violin_state_file:?}" "${violin_phase_file:?}" "${violin_reports:?}"
 : "${violin_stable_seconds:?}" "${violin_max_pause_seconds:?}" "${violin_paused_file:?}" "${violin_killed_file:?}"
-: "${violin_stop_polls:?}" "${violin_grace_polls:?}" "${violin_poll_us:?}" "${violin_early_end_us:?}"
+: "${violin_max_restarts?}" "${violin_stop_polls:?}" "${violin_grace_polls:?}" "${violin_poll_us:?}" "${violin_early_end_us:?}"
 
 # Overwrites the file in place, which also works on a full disk.
 report() {
@@ -107,6 +107,7 @@ try_resume() {
 starts_again() {
   case $violin_respawn:$violin_status in
     never:* | on-failure:0) return 1 ;;
+    on-failure:*) [ "$violin_restarts" != "$violin_max_restarts" ] ;;
     # A user can end the program by SIGINT or SIGTERM. SIGKILL may be the kernel's, for lack of memory.
     unless-ended:0 | unless-ended:130 | unless-ended:143) return 1 ;;
   esac

@@ -5,6 +5,7 @@ import { writeFiles } from '../../daemon/up.ts'
 import { scratchFolder } from '../../support/scratch-folder.ts'
 import { dockerEngine, findCompose, imageArchives, imageNames, Player } from './beside-docker/engines.ts'
 import { filesOf, projects } from './beside-docker/projects.ts'
+import { join } from 'node:path'
 
 const compose = findCompose()
 
@@ -17,7 +18,7 @@ await describe(
     for (const [index, [title, project]] of Object.entries(projects).entries())
       test(title, async (t) => {
         const name = `violin-test-${index}`
-        const folder = writeFiles(scratchFolder(t), filesOf(project, name))
+        const folder = writeFiles(join(scratchFolder(t), name), filesOf(project, name))
         const engine = dockerEngine(compose ?? [], name, folder)
         await project.play(new Player(engine), folder).finally(() => engine.down(['--volumes']))
       })

@@ -47,17 +47,16 @@ export function readName(reader: ComposeReader): string {
   return reader.text(['x-violin', 'name']) ?? (toValidName(project) || 'compose')
 }
 
-/** Returns what the file describes. The reader then has its problems. A chosen service turns its profiles on. */
+/** Returns what the file describes. The reader then has its problems. */
 export function readProject(reader: ComposeReader, choice: Choice = { services: [] }): Project {
   reader.checkKeys([], ['name', 'services', 'networks', 'volumes', 'secrets', 'configs'], fileKeys)
   const name = readName(reader)
   const all = reader.keys(['services'])
   assertServices(choice, all)
-  const chosen = [
-    ...(reader.variable('COMPOSE_PROFILES') ?? '').split(',').map((profile) => profile.trim()),
-    ...choice.services.flatMap((service) => reader.texts(['services', service, 'profiles']))
-  ]
+  const chosen = (reader.variable('COMPOSE_PROFILES') ?? '').split(',').map((profile) => profile.trim())
+  const needed = neededBy(reader, choice.services)
   const active = all.filter((service) => {
+    if (needed.has(service)) return true
     const profiles = reader.texts(['services', service, 'profiles'])
     if (profiles.length === 0 || chosen.includes('*') || profiles.some((one) => chosen.includes(one)))
       return true
@@ -77,6 +76,22 @@ export function readProject(reader: ComposeReader, choice: Choice = { services: 
     checkReferences(reader, service, { all, active, networks: networks.map((one) => one.name) })
   const inactive = all.filter((service) => !active.includes(service))
   return withOneOff({ name, services, inactive, networks, extension: readExtension(reader, [], '') }, choice)
+}
+
+/** Returns the chosen services, and their dependencies of the same profiles. These are on, even if their profiles are off. */
+function neededBy(reader: ComposeReader, chosen: readonly string[]): Set<string> {
+  const profilesOf = (service: string): string[] => reader.texts(['services', service, 'profiles'])
+  const profiles = chosen.flatMap(profilesOf)
+  const needed = new Set(chosen)
+  // The loop also visits the services that it adds.
+  for (const service of needed) {
+    const path = ['services', service, 'depends_on']
+    for (const dependency of reader.isMap(path) ? reader.keys(path) : reader.texts(path)) {
+      const own = profilesOf(dependency)
+      if (own.length === 0 || own.some((one) => profiles.includes(one))) needed.add(dependency)
+    }
+  }
+  return needed
 }
 
 function checkReferences(

@@ -20,6 +20,7 @@ import type { Attachment, Port, Project, Service } from './project.ts'
 import type { ComposeReader } from './reader.ts'
 import { type FileVolume, Storage, type StoragePlaces, type StorageWords } from './storage.ts'
 import { type Choice, chosenServices } from './choice.ts'
+import { isLongAlias } from '#core/spec/aliases.ts'
 
 /** Memory of a virtual machine whose service has no limit, and what its kernel needs beside a limit. */
 const serviceMemoryMiB = 512
@@ -150,7 +151,7 @@ class Conversion {
     const { files, shared, volumes, tmpfs, readOnly, permissions } = this.#storage.wordsOf(service, name)
     const env = this.#environmentOf(service, name)
     const keeps = this.#keeps(service, name, Object.keys(volumes))
-    const aliases = (this.#aliases.get(service) ?? []).filter((alias) => alias !== name)
+    const aliases = this.#aliasesOf(service, name)
     const machine: Parts<Machine> = {
       image: from('image', this.#imageOf(service)),
       driver,
@@ -190,6 +191,15 @@ class Conversion {
       shared: new Derived(words.shared?.path ?? path, { ...shared, ...words.shared?.entries })
     }
     return new Derived(path, withoutUnset(machine, ['entrypoint', 'command', 'service']))
+  }
+
+  /** Without `container_name:`, Compose names a container after the project, the service and the replica. */
+  #aliasesOf(service: Service, machine: string): string[] {
+    const container = `${this.#project.name}-${service.name}-${this.#machinesOf(service.name).indexOf(machine) + 1}`
+    const numbered = service.containerName === undefined && isLongAlias(container) ? [container] : []
+    return [...new Set([...(this.#aliases.get(service) ?? []), ...numbered])].filter(
+      (alias) => alias !== machine
+    )
   }
 
   #nicOf({ network, ip, ipv6, path }: Attachment, link: Copied | undefined): Draft<FileNic> {

@@ -42,8 +42,8 @@ export const serviceKeys: Keys = {
 
 /** Compose itself applies these only in a swarm. */
 export const deployKeys: Keys = all('mode labels placement endpoint_mode update_config rollback_config', null)
-export const restartKeys: Keys = all('delay max_attempts window', {
-  note: 'a program restarts without a limit, after pauses of 1 s to 30 s'
+export const restartKeys: Keys = all('delay window', {
+  note: 'a program restarts after pauses of 1 s to 30 s'
 })
 export const limitKeys: Keys = all('cpus pids', noLimit)
 export const reservationKeys: Keys = {

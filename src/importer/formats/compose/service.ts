@@ -241,11 +241,9 @@ function readEnvironment(reader: ComposeReader, service: Path): Map<string, stri
 
 function readRestart(reader: ComposeReader, service: Path): Service['respawn'] {
   const policy = [...service, 'deploy', 'restart_policy']
-  reader.checkKeys(policy, ['condition'], restartKeys)
+  reader.checkKeys(policy, ['condition', 'max_attempts'], restartKeys)
   const path = reader.has([...policy, 'condition']) ? [...policy, 'condition'] : [...service, 'restart']
-  const [written = '', limit] = (reader.text(path) ?? '').split(':')
-  if (limit !== undefined)
-    reader.note(path, 'a program restarts without a limit, after pauses of 1 s to 30 s')
+  const [written = ''] = (reader.text(path) ?? '').split(':')
   if (['always', 'unless-stopped', 'any'].includes(written)) return 'always'
   if (written === 'on-failure') return written
   if (!['', 'no', 'none', 'false'].includes(written))

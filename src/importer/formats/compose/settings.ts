@@ -21,6 +21,7 @@ export function readSettings(reader: ComposeReader, service: Path): Parts<Servic
       (path) => reader.text(path)?.toUpperCase().replace(/^SIG/, '') || undefined
     ),
     stopGrace: from('stop_grace_period', (path) => readDuration(reader, path)),
+    maxRestarts: readMaxRestarts(reader, service),
     ulimits: from('ulimits', (path) => readLimits(reader, path)),
     sysctls: from('sysctls', (path) =>
       Object.fromEntries(reader.pairs(path).map(([name, value]) => [name, value ?? '']))
@@ -35,6 +36,16 @@ export function readSettings(reader: ComposeReader, service: Path): Parts<Servic
     // Without `cap_drop:`, root has all capabilities in its machine.
     capAdd: reader.texts(at('cap_drop')).length === 0 ? undefined : from('cap_add', capabilities)
   })
+}
+
+/** As in Docker, 0 is no limit. */
+function readMaxRestarts(reader: ComposeReader, service: Path): number | undefined {
+  const attempts = [...service, 'deploy', 'restart_policy', 'max_attempts']
+  const path = reader.has(attempts) ? attempts : [...service, 'restart']
+  const limit = (path === attempts ? reader.text(path) : reader.text(path)?.split(':')[1]) || '0'
+  if (/^\d{1,9}$/.test(limit)) return Number(limit) || undefined
+  reader.refuse(path, `${JSON.stringify(limit)} is not a number of restarts`, 'write a whole number')
+  return undefined
 }
 
 function readHealthCheck(reader: ComposeReader, path: Path): Parts<HealthSettings> {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Player } from './engines.ts'
+import { basename } from 'node:path'
 
 export interface Project {
   /** By default, each sleeps in the image of busybox, and mounts one volume at /log. */
@@ -87,6 +88,18 @@ const lives: Record<string, Project> = {
     async play(p) {
       await p.up()
       await p.sees('app', 'cat /log/all', 'job app')
+    }
+  },
+  'a job that has used up its restarts fails `up`': {
+    services: {
+      job: { ...sh('echo try >>/log/all; exit 1'), restart: 'on-failure:2' },
+      app: afterJob,
+      other: {}
+    },
+    async play(p) {
+      await p.upFails()
+      await p.reaches('job', 'exited 1')
+      await p.sees('other', 'cat /log/all', 'try try try')
     }
   },
   'a dependency without a check fails `up`': {
@@ -446,8 +459,9 @@ const names: Record<string, Project> = {
       a: { read_only: true },
       web: { deploy: { replicas: 3 }, networks: { default: { aliases: ['www'] } } }
     },
-    async play(p) {
+    async play(p, folder) {
       await p.up()
+      await p.sees('a', `${lookUp(`${basename(folder)}-web-2`)} | wc -l`, '1')
       await p.sees('a', 'grep ^nameserver /etc/resolv.conf', 'nameserver 127.0.0.11')
       await p.sees('a', `${lookUp('web')} | uniq | wc -l; ${lookUp('WWW')} | uniq | wc -l`, '3 3')
     }
@@ -494,7 +508,11 @@ const names: Record<string, Project> = {
 const versioned = { environment: { V: '$V' } }
 const loop: Record<string, Project> = {
   'a chosen service starts with its dependencies, and with its profile': {
-    services: { a: { depends_on: ['db'], profiles: ['tools'] }, db: {}, other: {} },
+    services: {
+      a: { depends_on: ['db'], profiles: ['tools'] },
+      db: { profiles: ['tools'] },
+      other: { profiles: ['tools'], privileged: true }
+    },
     async play(p) {
       await p.upOnly('a')
       await p.reaches('a', 'running')
