@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { nameServerFile } from '#slice/machines/name-server.ts'
 import { writeFiles } from '../../daemon/up.ts'
-import { needs } from '../../support/abilities.ts'
+import { needs, program } from '../../support/abilities.ts'
 import { scratchFolder } from '../../support/scratch-folder.ts'
 
 const many = Array.from({ length: 200 }, (_, index) => `10.1.0.${index} many\r\n`).join('')
@@ -46,7 +46,7 @@ socket.bind(53, async () => {
 
 test(
   'answers from /etc/hosts, forwards other names, and leaves port 53 free',
-  needs('root', 'namespaces'),
+  needs('root', 'namespaces', program('mount'), program('ip', 'iproute2')),
   async (t) => {
     const folder = writeFiles(scratchFolder(t), { hosts, 'resolv.conf': '# servers: 127.0.0.11 127.0.0.1\n' })
     writeFileSync(join(folder, 'server'), nameServerFile({ driver: 'netns' }).data, { mode: 0o755 })
