@@ -196,6 +196,7 @@ describe('on a terminal', () => {
       violin: 'lab',
       entity: 'r1',
       argv: ['echo', 'hi'],
+      asService: true,
       terminal
     })
   })
