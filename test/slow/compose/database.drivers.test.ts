@@ -98,7 +98,7 @@ services:
     environment: { POSTGRES_PASSWORD: secret }
     volumes: ['rows:/var/lib/postgresql/data']
     networks: { default: { aliases: [database] } }
-    healthcheck: { test: [CMD, pg_isready, -h, localhost] }
+    healthcheck: { test: pg_isready -h localhost, interval: 1s, retries: 120 }
     x-violin: { on: ${this.host.name}, driver: ${this.#driver} }
   client:
     image: postgres:test
