@@ -4252,9 +4252,9 @@ paths:
   /machineFault:
     post:
       operationId: machineFault
-      summary: Pauses, kills or resumes the program of a machine, or steps its clock
-      description: Pauses, kills or resumes the program of a machine, or steps its clock. Needs the role operator.
-        Returns the machine's faults once the change has taken effect.
+      summary: Gives one or more machines the same fault at once, or ends it
+      description: Gives one or more machines the same fault at once, or ends it. Needs the role operator. Returns
+        the faults of each machine once the change has taken effect; `faults` are those of the first one.
       requestBody:
         required: true
         content:
@@ -4267,20 +4267,51 @@ paths:
                   minLength: 1
                   maxLength: 256
                 entity:
-                  type: string
-                  minLength: 1
-                  maxLength: 256
+                  anyOf:
+                    - type: string
+                      minLength: 1
+                      maxLength: 256
+                    - minItems: 1
+                      maxItems: 5000
+                      type: array
+                      items:
+                        type: string
+                        minLength: 1
+                        maxLength: 256
                 action:
                   type: string
                   enum:
                     - pause
                     - kill
+                    - crash
                     - resume
                     - clock
+                    - disk
                 offsetS:
-                  type: integer
+                  type: number
                   minimum: -315360000
                   maximum: 315360000
+                disk:
+                  type: object
+                  properties:
+                    mode:
+                      type: string
+                      enum:
+                        - slow
+                        - stalled
+                        - failing
+                        - full
+                    delayMs:
+                      type: integer
+                      minimum: 1
+                      maximum: 60000
+                  required:
+                    - mode
+                  additionalProperties: false
+                forMs:
+                  type: integer
+                  minimum: 1
+                  maximum: 604800000
               required:
                 - violin
                 - entity
@@ -4300,9 +4331,22 @@ paths:
                     type: object
                     required:
                       - faults
+                      - machines
                     properties:
                       faults:
                         $ref: "#/components/schemas/MachineFaults"
+                      machines:
+                        type: array
+                        items:
+                          type: object
+                          required:
+                            - name
+                            - faults
+                          properties:
+                            name:
+                              type: string
+                            faults:
+                              $ref: "#/components/schemas/MachineFaults"
         4XX:
           $ref: "#/components/responses/Failed"
   /link:
@@ -4695,7 +4739,8 @@ paths:
     post:
       operationId: pathFault
       summary: Adds a partition or a delay, and waits until the hosts of all its machines enforce it
-      description: Adds a partition or a delay, and waits until the hosts of all its machines enforce it.
+      description: Adds a partition or a delay, and waits until the hosts of all its machines enforce it. Returns it
+        with the names of single machines.
       requestBody:
         required: true
         content:
@@ -4739,10 +4784,26 @@ paths:
                       type: string
                       minLength: 1
                       maxLength: 256
+                    rate:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                    seed:
+                      type: integer
+                      minimum: 1
+                      maximum: 4294967295
+                    port:
+                      type: integer
+                      minimum: 1
+                      maximum: 65535
                   required:
                     - from
                     - to
                   additionalProperties: false
+                forMs:
+                  type: integer
+                  minimum: 1
+                  maximum: 604800000
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -4766,16 +4827,19 @@ paths:
                     type: object
                     required:
                       - version
+                      - fault
                     properties:
                       version:
                         type: number
+                      fault:
+                        $ref: "#/components/schemas/PathRule"
         4XX:
           $ref: "#/components/responses/Failed"
   /heal:
     post:
       operationId: heal
-      summary: Ends all partitions and delays of `pathFault`, resumes all programs, and resets all clocks
-      description: Ends all partitions and delays of `pathFault`, resumes all programs, and resets all clocks.
+      summary: Ends the faults with these `ids`, or all
+      description: Ends the faults with these `ids`, or all. It ignores the id of a fault that has ended.
       requestBody:
         required: true
         content:
@@ -4787,6 +4851,11 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
+                ids:
+                  type: array
+                  items:
+                    type: string
+                    maxLength: 256
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -5456,6 +5525,10 @@ components:
                 type: integer
                 minimum: 1
                 maximum: 3600
+              writeback:
+                type: string
+                enum:
+                  - linux
               dependsOn:
                 type: object
                 propertyNames:
@@ -6647,6 +6720,25 @@ components:
                 type: string
                 minLength: 1
                 maxLength: 256
+              rate:
+                type: string
+                minLength: 1
+                maxLength: 256
+              seed:
+                type: integer
+                minimum: 1
+                maximum: 4294967295
+              port:
+                type: integer
+                minimum: 1
+                maximum: 65535
+              endsAt:
+                type: integer
+                minimum: 0
+                maximum: 9007199254740991
+              anyMac:
+                type: boolean
+                const: true
             required:
               - from
               - to
@@ -6687,6 +6779,25 @@ components:
                 type: string
                 minLength: 1
                 maxLength: 256
+              rate:
+                type: string
+                minLength: 1
+                maxLength: 256
+              seed:
+                type: integer
+                minimum: 1
+                maximum: 4294967295
+              port:
+                type: integer
+                minimum: 1
+                maximum: 65535
+              endsAt:
+                type: integer
+                minimum: 0
+                maximum: 9007199254740991
+              anyMac:
+                type: boolean
+                const: true
             required:
               - from
               - to
@@ -7556,6 +7667,20 @@ components:
       enum:
         - reply
         - request
+    DiskFault:
+      type: object
+      required:
+        - mode
+      properties:
+        mode:
+          enum:
+            - failing
+            - full
+            - slow
+            - stalled
+        delayMs:
+          description: "Only for `slow`: the delay of each request."
+          type: number
     DriverName:
       description: "`tap`: no machine, but a network device of the host itself or of its jetway."
       enum:
@@ -8208,6 +8333,23 @@ components:
         clockOffsetS:
           description: "Seconds by which its clock is ahead of its host's clock; negative: behind."
           type: number
+        disk:
+          $ref: "#/components/schemas/DiskFault"
+        isCrashed:
+          description: Its power is cut until `resume`.
+          const: true
+        endsAt:
+          description: When these faults end by themselves, in milliseconds since 1970.
+          type: object
+          properties:
+            clock:
+              type: number
+            disk:
+              type: number
+            power:
+              type: number
+            program:
+              type: number
     NetworkMember:
       type: object
       required:
@@ -8569,6 +8711,20 @@ components:
           type: string
         loss:
           type: string
+        rate:
+          type: string
+        seed:
+          type: number
+        port:
+          description: It applies only to TCP, UDP and SCTP from or to this port.
+          type: number
+        endsAt:
+          description: "Milliseconds since 1970; absent: it lasts until it is healed."
+          type: number
+        anyMac:
+          description: All hosts can tell the port that sent a frame, so that a partition also holds for the MACs that
+            machines add.
+          const: true
     Plan:
       type: object
       required:

@@ -5,7 +5,7 @@ The package starts one ``violin bridge`` process for all calls. ``$VIOLIN`` name
 """
 
 from .bridge import ViolinError
-from .client import Client, Completed, Violin, connect, run, violins
+from .client import Client, Completed, InjectedFault, Violin, connect, run, violins
 from .handles import Capture, Process, Subscription
 from .temporary import TemporaryHost, temporary_host
 from .topology import Entity, Topology
@@ -15,6 +15,7 @@ __all__ = [
     "Client",
     "Completed",
     "Entity",
+    "InjectedFault",
     "Process",
     "Subscription",
     "TemporaryHost",

@@ -16,6 +16,7 @@ from .bridge import Bridge, ViolinError, bridge_of
 from .handles import Capture, Handle, Process, Subscription, encode, run_to_end, timeout_option
 
 Command = Union[str, Sequence[str]]
+Duration = Union[str, float]
 Group = Union[str, Sequence[str]]
 LocalPath = Union[str, "os.PathLike[str]"]
 
@@ -30,6 +31,25 @@ class Completed:
     status: int
     stdout: str
     stderr: str
+
+
+@checked
+class InjectedFault:
+    """The faults of one call. In a ``with`` block, they are healed at the end."""
+
+    def __init__(self, violin: Violin, ids: Sequence[str]) -> None:
+        self.violin = violin
+        self.ids = ids
+
+    def heal(self) -> None:
+        """Ends these faults, unless they have ended already. Others stay."""
+        self.violin.heal(ids=self.ids)
+
+    def __enter__(self) -> InjectedFault:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.heal()
 
 
 @checked
@@ -227,9 +247,17 @@ class Violin:
         bridge = self.client._bridge
         _on_nic(entity, nic, lambda target: bridge.call("setLink", violin=self.name, target=target, settings=settings))
 
-    def partition(self, first: Group, second: Group, *, one_way: bool = False) -> None:
-        """Drops the packets between two groups of machines, until ``heal``."""
-        self._call("partition", _names(first), _names(second), {"oneWay": one_way})
+    def partition(
+        self,
+        first: Group,
+        second: Group,
+        *,
+        one_way: bool = False,
+        port: Optional[int] = None,
+        for_: Optional[Duration] = None,
+    ) -> InjectedFault:
+        """Drops the packets between two groups of machines. The hosts end each fault after ``for_``, such as ``"5s"``."""
+        return self._inject("partition", _names(first), _names(second), for_=for_, oneWay=one_way, port=port)
 
     def delay(
         self,
@@ -238,15 +266,52 @@ class Violin:
         by: str,
         *,
         one_way: bool = False,
+        port: Optional[int] = None,
         jitter: Optional[str] = None,
         loss: Optional[str] = None,
-    ) -> None:
-        """Adds a delay such as ``"40ms"`` between two groups of machines, until ``heal``."""
-        self._call("delay", _names(first), _names(second), by, _options(oneWay=one_way, jitter=jitter, loss=loss))
+        rate: Optional[str] = None,
+        seed: Optional[int] = None,
+        for_: Optional[Duration] = None,
+    ) -> InjectedFault:
+        """Adds a delay such as ``"40ms"`` between two groups of machines."""
+        options = {"oneWay": one_way, "port": port, "jitter": jitter, "loss": loss, "rate": rate, "seed": seed}
+        return self._inject("delay", _names(first), _names(second), by, for_=for_, **options)
 
-    def heal(self) -> None:
-        """Ends all partitions and delays of these calls, resumes all programs, and resets all clocks."""
-        self._call("heal")
+    def pause(self, entity: Group, *, for_: Optional[Duration] = None) -> InjectedFault:
+        """Pauses the program of a machine and its descendants."""
+        return self._inject("pause", _names(entity), for_=for_)
+
+    def kill(self, entity: Group, *, for_: Optional[Duration] = None) -> InjectedFault:
+        """Kills the program of a machine and its descendants, and keeps it down."""
+        return self._inject("kill", _names(entity), for_=for_)
+
+    def crash(self, entity: Group, *, for_: Optional[Duration] = None) -> InjectedFault:
+        """Cuts the power of a virtual machine with ``keep:``. It loses its unsynced writes."""
+        return self._inject("crash", _names(entity), for_=for_)
+
+    def resume(self, entity: Group) -> None:
+        """Continues a paused program, starts a killed one, or boots a crashed machine."""
+        self._call("resume", _names(entity))
+
+    def disk(self, entity: Group, mode: str, *, by: Optional[str] = None, for_: Optional[Duration] = None) -> InjectedFault:
+        """Makes the disks of a virtual machine ``"slow"``, ``"stalled"``, ``"failing"`` or ``"full"``."""
+        return self._inject("disk", _names(entity), mode, for_=for_, by=by)
+
+    def clock(self, entity: Group, offset: str, *, for_: Optional[Duration] = None) -> InjectedFault:
+        """Sets the clock of a machine to its host's time plus an offset such as ``"+5s"``. ``"0"`` resets the clock."""
+        return self._inject("clock", _names(entity), offset, for_=for_)
+
+    def faults(self) -> list[dict[str, Any]]:
+        """Returns its active faults, as ``violin fault list --json``."""
+        return self._call("faults")
+
+    def heal(self, *, ids: Optional[Sequence[str]] = None) -> None:
+        """Ends the faults with these ids, or all."""
+        self._call("heal", {} if ids is None else {"ids": _names(ids)})
+
+    def _inject(self, kind: str, *args: Any, for_: Optional[Duration], **options: Any) -> InjectedFault:
+        duration = f"{for_ * 1000:.0f}ms" if isinstance(for_, (int, float)) else for_
+        return InjectedFault(self, self._call(kind, *args, _options(**options, **{"for": duration}))["ids"])
 
     def reset_link(self, entity: str, nic: Optional[str] = None) -> None:
         """Removes all settings of a link."""
@@ -259,22 +324,6 @@ class Violin:
     def link_up(self, entity: str, nic: Optional[str] = None) -> None:
         """Restores a link that was cut."""
         _on_nic(entity, nic, lambda target: self._call("linkUp", target))
-
-    def pause(self, entity: str) -> None:
-        """Pauses the program of a machine and its descendants, until ``resume``."""
-        self._call("pause", entity)
-
-    def kill(self, entity: str) -> None:
-        """Kills the program of a machine and its descendants. It stays down until ``resume``."""
-        self._call("kill", entity)
-
-    def resume(self, entity: str) -> None:
-        """Continues a paused program, or starts a killed one."""
-        self._call("resume", entity)
-
-    def clock(self, entity: str, offset: str) -> None:
-        """Sets the clock of a machine to its host's time plus an offset such as ``"+5s"``. ``"0"`` resets the clock."""
-        self._call("clock", entity, offset)
 
     def stop(self, entity: str) -> None:
         """Stops a machine. Without ``keep`` its changed files go to the trash."""
@@ -324,6 +373,10 @@ class Violin:
     def events(self) -> list[dict[str, Any]]:
         """Returns its stored events from all hosts, sorted by time."""
         return self._call("events")
+
+    def failures(self) -> list[dict[str, Any]]:
+        """Returns the failed programs and machines among its events, as ``at``, ``machine`` and ``reason``."""
+        return self._call("failures")
 
     def logs(self, machine: Optional[str] = None, *, tail: Optional[int] = None) -> list[dict[str, Any]]:
         """Returns the stored output of a machine, or of all machines, as ``at``, ``machine`` and ``text`` of each line."""
@@ -407,6 +460,9 @@ def _run(
     for failure in result["failed"]:
         where = f" in run {failure['run']}" if "run" in failure else ""
         warnings.warn(f"{failure['step']} failed{where}: {failure['reason']}", RuntimeWarning, stacklevel=3)
+    for failure in result["failures"]:
+        where = f" in run {failure['run']}" if "run" in failure else ""
+        warnings.warn(f"{failure['reason']}{where}", RuntimeWarning, stacklevel=3)
     for warning in result.get("warnings", []):
         warnings.warn(warning, RuntimeWarning, stacklevel=3)
     if "runs" not in result:

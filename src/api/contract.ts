@@ -8,7 +8,7 @@ import type { AccessExplanation, AccessQuestion, NetworkRules } from './access.t
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import type { Duplex } from 'node:stream'
 import type { Finding } from '#core/run/nat.ts'
-import type { MachineFault, MachineFaults } from '#core/status/machine-faults.ts'
+import type { MachineFault, MachineFaults } from '#core/faults/machine-faults.ts'
 import type { PageSettings } from '#core/class/pages.ts'
 import type { WantedPort } from '#core/doors/port-choice.ts'
 import type { PathRule } from '#core/spec/path-rules.ts'
@@ -436,12 +436,15 @@ export interface Service extends ClassService, DeviceService, TrashService, Volu
     readonly warnings?: readonly string[]
   }>
   /**
-   * Pauses, kills or resumes the program of a machine, or steps its clock. Needs the role operator. Returns the machine's
-   * faults once the change has taken effect.
+   * Gives one or more machines the same fault at once, or ends it. Needs the role operator. Returns the faults of each machine
+   * once the change has taken effect; `faults` are those of the first one.
    */
   machineFault(
-    request: MachineFault & { readonly violin: string; readonly entity: string }
-  ): Promise<{ readonly faults: MachineFaults }>
+    request: MachineFault & { readonly violin: string; readonly entity: string | readonly string[] }
+  ): Promise<{
+    readonly faults: MachineFaults
+    readonly machines: readonly { readonly name: string; readonly faults: MachineFaults }[]
+  }>
   /**
    * Changes the link of a vNIC and waits until the change applies: `reset` first removes all settings, `set` changes
    * some, `down` cuts or restores the link, `carrier: false` cuts it and removes the machine's carrier.
@@ -456,15 +459,18 @@ export interface Service extends ClassService, DeviceService, TrashService, Volu
     readonly carrier?: false
     readonly timeoutMs: number
   }): Promise<{ readonly version: number; readonly link: Readonly<Record<string, string>> }>
-  /** Adds a partition or a delay, and waits until the hosts of all its machines enforce it. */
+  /** Adds a partition or a delay, and waits until the hosts of all its machines enforce it. Returns it with the names of single machines. */
   pathFault(request: {
     readonly violin: string
-    readonly fault: PathRule
+    readonly fault: Omit<PathRule, 'endsAt' | 'anyMac'>
+    /** The hosts end the fault after this time. */
+    readonly forMs?: number
     readonly timeoutMs: number
-  }): Promise<{ readonly version: number }>
-  /** Ends all partitions and delays of `pathFault`, resumes all programs, and resets all clocks. */
+  }): Promise<{ readonly version: number; readonly fault: PathRule }>
+  /** Ends the faults with these `ids`, or all. It ignores the id of a fault that has ended. */
   heal(request: {
     readonly violin: string
+    readonly ids?: readonly string[]
     readonly timeoutMs: number
   }): Promise<{ readonly version: number }>
   /**

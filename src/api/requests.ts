@@ -2,9 +2,10 @@
 import * as z from 'zod'
 import { shareRoles } from '#core/records/format/sharing-body.ts'
 import { drivers, machineDrivers } from '#core/spec/drivers.ts'
-import { faultActions, type MachineFault, maxClockOffsetS } from '#core/status/machine-faults.ts'
+import { maxDiskDelayMs, maxFaultMs } from '#core/faults/kinds.ts'
+import { diskModes, faultActions, type MachineFault, maxClockOffsetS } from '#core/faults/machine-faults.ts'
 import { specLimits } from '#core/spec/limits.ts'
-import { faultWords } from '#core/spec/path-rules.ts'
+import { faultWords, type PathRule } from '#core/spec/path-rules.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
 import type { Shape } from '#core/base/fields.ts'
 import type { WantedPort } from '#core/doors/port-choice.ts'
@@ -243,9 +244,16 @@ topology.register(z.globalRegistry, { id: 'Topology' })
 
 const update = z.boolean().exactOptional()
 
+const forMs = z.int().min(1).max(maxFaultMs).exactOptional()
+const { endsAt: _endsAt, anyMac: _anyMac, ...givenFaultWords } = faultWords
+
 const faultFields = {
   action: z.enum(faultActions),
-  offsetS: z.int().min(-maxClockOffsetS).max(maxClockOffsetS).exactOptional()
+  offsetS: z.number().min(-maxClockOffsetS).max(maxClockOffsetS).exactOptional(),
+  disk: z
+    .strictObject({ mode: z.enum(diskModes), delayMs: z.int().min(1).max(maxDiskDelayMs).exactOptional() })
+    .exactOptional(),
+  forMs
 } satisfies Shape<MachineFault>
 
 export const machineFault: z.ZodType<MachineFault> = z.strictObject(faultFields)
@@ -466,7 +474,7 @@ const requestFields = {
   },
   machineFault: {
     violin: name,
-    entity: name,
+    entity: z.union([name, z.array(name).min(1).max(specLimits.entities)]),
     ...faultFields
   },
   link: {
@@ -481,10 +489,11 @@ const requestFields = {
   },
   pathFault: {
     violin: name,
-    fault: z.strictObject(wordSchemas(faultWords)),
+    fault: z.strictObject(wordSchemas<Omit<PathRule, 'endsAt' | 'anyMac'>>(givenFaultWords)),
+    forMs,
     timeoutMs
   },
-  heal: { violin: name, timeoutMs },
+  heal: { violin: name, ids: z.array(z.string().max(256)).exactOptional(), timeoutMs },
   drain: {
     off: z.boolean(),
     discard: z.literal(true).exactOptional(),

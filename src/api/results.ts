@@ -2,7 +2,7 @@
  * Results of the methods of the local API. Commands print them with `--json`, so their fields must stay.
  */
 import type { PathRule } from '#core/spec/path-rules.ts'
-import type { MachineFaults } from '#core/status/machine-faults.ts'
+import type { MachineFaults } from '#core/faults/machine-faults.ts'
 import type { ProgramStatus } from '#core/status/program.ts'
 import type { Check } from '#core/status/problems/check.ts'
 import type { Diagnoses } from './diagnoses.ts'

@@ -6,7 +6,7 @@ import type { Service } from '#api/contract.ts'
 import type { QueueCounters } from '#api/results.ts'
 import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import type { StepAction, ExperimentStep } from '#core/spec/experiment.ts'
+import type { StepAction, ExperimentStep } from '#core/run/experiment.ts'
 import { stepCommand } from '#core/run/step-command.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import { describePathRule } from '#core/spec/path-rules.ts'
@@ -14,6 +14,9 @@ import { parseCaptureTarget, runCapture, formatCounts } from '#client/streams/ca
 import { readOutput } from '#client/streams/entity-output.ts'
 import { runSession } from '#client/streams/session.ts'
 import { queueCsvHead, queueCsvRow, type QueueSample, sampleBetween, type TimedSample } from './queues.ts'
+import { injectFault } from '#client/lifecycle/inject-fault.ts'
+import { formatDuration } from '#core/base/duration.ts'
+import type { Fault } from '#core/faults/kinds.ts'
 
 /** Maximum size of a gathered file, bytes. */
 const maxGatheredBytes: number = 64 * 1024 * 1024
@@ -31,6 +34,8 @@ export interface StepContext {
   readonly violin: string
   /** Environment variables of every command. */
   readonly env: Readonly<Record<string, string>>
+  /** The faults that each step has injected. */
+  readonly faultIds: Map<string, readonly string[]>
   readonly onOutput: (stream: 'stdout' | 'stderr', text: string) => void
   /** Logs a sample, and returns it with its time. */
   readonly onSample: (sample: QueueSample) => TimedSample
@@ -73,7 +78,7 @@ export async function runStep(step: ExperimentStep, context: StepContext): Promi
 }
 
 async function runAction(
-  { action, timeoutMs }: ExperimentStep,
+  { name, action, timeoutMs }: ExperimentStep,
   context: StepContext,
   signal: AbortSignal
 ): Promise<StepResult> {
@@ -102,15 +107,17 @@ async function runAction(
       for (const on of action.turns)
         await lifecycle[on ? 'start' : 'stop']({ violin, entity: action.entity, report: false, timeoutMs })
       return succeeded
-    case 'path-fault':
-      await service.pathFault({ violin, fault: action.fault, timeoutMs })
+    case 'fault':
+      context.faultIds.set(name, (await injectFault(service, violin, action.fault, timeoutMs)).ids)
       return succeeded
-    case 'machine-fault':
-      await service.machineFault({ violin, entity: action.entity, ...action.fault })
+    case 'heal': {
+      const early = action.steps?.find((step) => !context.faultIds.has(step))
+      if (early !== undefined)
+        return { good: false, status: null, reason: `${early} has not injected its fault` }
+      const ids = action.steps?.flatMap((step) => context.faultIds.get(step) ?? [])
+      if (ids?.length !== 0) await service.heal({ violin, ...(ids && { ids }), timeoutMs })
       return succeeded
-    case 'heal':
-      await service.heal({ violin, timeoutMs })
-      return succeeded
+    }
     case 'migrate': {
       const { entity, to } = action
       for await (const progress of await lifecycle.move({ violin, entity, to, timeoutMs }))
@@ -138,7 +145,7 @@ async function runCommand(
       new LineSplitter((text) => context.onOutput('stderr', text))
     ] as const
     const argv = stepCommand(action.run, context.env)
-    const request = { violin: context.violin, entity: action.entity, argv }
+    const request = { violin: context.violin, entity: action.entity, argv, asService: true } as const
     const status = await runSession(context.service, request, {
       input: null,
       output: outputs[0],
@@ -294,14 +301,12 @@ export function describeAction(action: StepAction): string {
     }
     case 'power':
       return `${action.turns.length > 1 ? 'restart' : action.turns[0] === true ? 'start' : 'stop'} ${action.entity}`
-    case 'path-fault':
-      return describePathRule(action.fault)
-    case 'machine-fault': {
-      const { action: word, offsetS } = action.fault
-      return `${word} ${action.entity}${offsetS === undefined ? '' : ` by ${offsetS}s`}`
+    case 'fault': {
+      const { fault } = action
+      return describeFault(fault) + (fault.forMs === undefined ? '' : ` for ${formatDuration(fault.forMs)}`)
     }
     case 'heal':
-      return 'heal'
+      return action.steps?.length === 0 ? 'end' : `heal ${action.steps?.join(', ') ?? ''}`.trim()
     case 'migrate':
       return `migrate ${action.entity} to ${action.to}`
     case 'gather':
@@ -311,6 +316,13 @@ export function describeAction(action: StepAction): string {
     case 'queue':
       return `queue ${action.entity}:${action.nic}`
   }
+}
+
+function describeFault(fault: Fault): string {
+  if ('rule' in fault) return describePathRule(fault.rule)
+  const { action, machines, offsetS, disk } = fault
+  const words = [action, machines.join(), disk?.mode, disk?.delayMs && `by ${disk.delayMs}ms`]
+  return [...words, offsetS !== undefined && `by ${offsetS}s`].filter(Boolean).join(' ')
 }
 
 /** Splits a stream of bytes into lines. */

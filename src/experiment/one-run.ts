@@ -3,8 +3,8 @@ import type { Service } from '#api/contract.ts'
 import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { JunitCase } from '#core/checks/junit.ts'
-import { Schedule, type ExperimentStep } from '#core/spec/experiment.ts'
-import type { Faithful } from '#core/status/verdict.ts'
+import { Schedule, type ExperimentStep } from '#core/run/experiment.ts'
+import type { Faithful, Verdict } from '#core/status/verdict.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import { line, reportLine } from '#terminal/print.ts'
 import type { Scenario } from '#topology/scenario/scenario.ts'
@@ -17,14 +17,20 @@ import { maxMeasuredLines, resultNames, type Results } from './results.ts'
 import { TimingLog } from './timing-log.ts'
 import { counted } from '#core/base/list-first.ts'
 import { moduleHints } from '#core/run/kernel-needs.ts'
+import { printable } from '#core/base/printable.ts'
+import type { Failure } from '#core/status/failures.ts'
+import { explainStart, Watch } from './watch.ts'
 
 /** Timeout for deleting the VIOLIN afterwards. */
 const deleteTimeoutMs = 60_000
+const maxReasonLength = 300
 
 export interface Outcome {
   readonly steps: number
   readonly good: number
   readonly failed: readonly { readonly step: string; readonly reason: string }[]
+  /** The first failure of each machine or of its program, from the first step on. */
+  readonly failures: readonly Failure[]
   readonly faithful: Faithful
   /** Values that are missing, and hosts that fell behind. */
   readonly warnings: readonly string[]
@@ -38,7 +44,9 @@ export interface RunOptions {
   readonly again: string
   /** The inputs that the results lack. */
   readonly omitted: readonly string[]
-  /** Gets the result of each step. */
+  /** The folder for the timeline of a VIOLIN that does not start. */
+  readonly startFolder: string
+  /** Gets the result of each step, and each failure of a machine. */
   readonly onCases: (cases: readonly JunitCase[]) => void
 }
 
@@ -50,7 +58,7 @@ export async function runExperiment(
   scenario: Scenario,
   createResults: () => Promise<Results>,
   signal: AbortSignal,
-  { keep, timeoutMs, again, omitted, onCases }: RunOptions
+  { keep, timeoutMs, again, omitted, startFolder, onCases }: RunOptions
 ): Promise<Outcome & { readonly values: readonly Value[] }> {
   const { topology } = scenario
   const violins = await service.list({})
@@ -63,7 +71,14 @@ export async function runExperiment(
   const lifecycle = new Lifecycle({ service, isCopy: true })
   const startedAt = new Date().toISOString()
   try {
-    const startWarnings = await applyTopology(lifecycle, topology, timeoutMs)
+    const startWarnings = await applyTopology(lifecycle, topology, timeoutMs).catch(
+      async (error: unknown) => {
+        await explainStart(service, scenario, startFolder, Date.parse(startedAt))
+        const { code, message } = errorData(error)
+        if (code !== 'timeout' || keep) throw error
+        throw new ViolinError(code, message, `see its logs in ${startFolder}, or raise --timeout`)
+      }
+    )
     const results = await createResults()
     const environment = await environmentOf(service, scenario, {
       startedAt,
@@ -76,36 +91,56 @@ export async function runExperiment(
       environment.entities.flatMap(({ host }) => host ?? []),
       () => service.stats({ name: topology.name })
     )
-    const failed = signal.aborted ? [] : await runSteps(service, scenario, results, timing, signal)
+    const watch = await Watch.begin(service, scenario)
+    const failed = signal.aborted ? [] : await runSteps(service, scenario, { results, timing, watch }, signal)
+    const observed = await watch.end()
     const verdict = await results.judge(timing)
     const about = `Run on ${startedAt}, seed ${scenario.seed}, VIOLIN ${environment.violin}, ${counted(environment.hosts.length, 'host')}.`
-    await results.close(scenario.name, about, scenario.steps)
+    await results.close(scenario.name, about, scenario.steps, observed)
     if (signal.aborted)
       throw new ViolinError(
         'refused',
         'the experiment was interrupted',
         `partial results are in ${results.folder}`
       )
-    onCases(results.cases)
-    const { steps } = scenario
-    const values = results.values.filter(({ step }) => failed.every((one) => one.step !== step))
-    const succeeded = steps.filter(({ name }) => failed.every(({ step }) => step !== name))
-    const warnings = succeeded.flatMap((step) => missingValueWarning(step, values, results.cutSteps) ?? [])
-    for (const step of steps)
-      if (!succeeded.includes(step)) warnings.push(...moduleHints(step, environment.entities))
-    warnings.push(...verdict.warnings)
-    for (const warning of warnings) reportLine(`! ${warning}`)
-    return {
-      steps: steps.length,
-      good: succeeded.length,
-      failed,
-      faithful: verdict.faithful,
-      warnings,
-      values
-    }
+    const { failures } = observed
+    const failedCases = failures.map(({ machine, reason }): JunitCase => ({
+      name: `machine ${machine}`,
+      status: 'failed',
+      detail: reason,
+      durationMs: 0
+    }))
+    onCases([...results.cases, ...failedCases])
+    for (const { reason } of failures) reportLine(`✖ ${printable(reason, maxReasonLength)}`)
+    return { ...outcomeOf(scenario, results, { failed, verdict, entities: environment.entities }), failures }
   } finally {
     if (!keep) await remove(service, lifecycle, topology.name)
   }
+}
+
+interface Ran {
+  readonly failed: Outcome['failed']
+  readonly verdict: Verdict
+  readonly entities: Parameters<typeof moduleHints>[1]
+}
+
+/** Also prints the warnings. */
+function outcomeOf(
+  { steps }: Scenario,
+  results: Results,
+  { failed, verdict, entities }: Ran
+): Omit<Outcome, 'failures'> & { readonly values: readonly Value[] } {
+  const values = results.values.filter(({ step }) => failed.every((one) => one.step !== step))
+  const succeeded = steps.filter(({ name }) => failed.every(({ step }) => step !== name))
+  const warnings = succeeded.flatMap((step) => missingValueWarning(step, values, results.cutSteps) ?? [])
+  for (const step of steps) if (!succeeded.includes(step)) warnings.push(...moduleHints(step, entities))
+  warnings.push(...verdict.warnings)
+  for (const warning of warnings) reportLine(`! ${warning}`)
+  return { steps: steps.length, good: succeeded.length, failed, faithful: verdict.faithful, warnings, values }
+}
+
+export function hasFailed({ steps, good, failures }: Pick<Outcome, 'steps' | 'good' | 'failures'>): boolean {
+  return good < steps || failures.length > 0
 }
 
 function missingValueWarning(
@@ -151,31 +186,39 @@ async function remove(service: Service, lifecycle: Lifecycle, name: string): Pro
   }
 }
 
+interface Observers {
+  readonly results: Results
+  readonly timing: TimingLog
+  readonly watch: Watch
+}
+
 /** Runs all steps at their times; returns the failed ones. */
 async function runSteps(
   service: Service,
   scenario: Scenario,
-  results: Results,
-  timing: TimingLog,
+  { results, timing, watch }: Observers,
   signal: AbortSignal
 ): Promise<Outcome['failed']> {
   const schedule = new Schedule(scenario.steps)
   const failed: { step: string; reason: string }[] = []
   await timing.sample(0)
+  watch.startClock()
   const startMs = performance.now()
   const now = (): number => Math.round((performance.now() - startMs) * 1_000) / 1_000
   const env = { ...scenario.env, SEED: String(scenario.seed) }
+  const faultIds = new Map<string, readonly string[]>()
   let wakeUp = Promise.withResolvers<void>()
   signal.addEventListener('abort', () => wakeUp.resolve(), { once: true })
   const finished = new AbortController()
   const start = async (step: ExperimentStep): Promise<void> => {
     const does = describeAction(step.action)
     results.add({ kind: 'began', atMs: now(), step: step.name, does })
-    reportLine(`${seconds(now())}  ${step.name}: ${does}`)
+    reportLine(`${seconds(now())}  ${step.name}: ${does.trimEnd().replace(/\n.*/s, ' …')}`)
     const ended = await runStep(step, {
       service,
       violin: scenario.topology.name,
       env,
+      faultIds,
       signal,
       onOutput: (stream, text) => results.add({ kind: 'output', atMs: now(), step: step.name, stream, text }),
       onSample: (sample) => {
@@ -224,8 +267,9 @@ function logNeverStarted(
   signal: AbortSignal,
   atMs: number
 ): Outcome['failed'] {
-  return schedule.neverStarted.map(({ name, when }) => {
-    const reason = signal.aborted ? 'interrupted' : when.kind === 'after' ? `${when.step} failed` : ''
+  return schedule.neverStarted.map((step) => {
+    const { name } = step
+    const reason = signal.aborted ? 'interrupted' : `${schedule.failedBefore(step).join(', ')} failed`
     results.add({ kind: 'never', atMs, step: name, reason })
     return { step: name, reason }
   })

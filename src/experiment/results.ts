@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { once } from 'node:events'
 import { errorData } from '#core/base/errors.ts'
 import type { JunitCase } from '#core/checks/junit.ts'
-import type { ExperimentStep } from '#core/spec/experiment.ts'
+import type { ExperimentStep } from '#core/run/experiment.ts'
 import { type Span, timesBehind, type Verdict, verdictOf } from '#core/status/verdict.ts'
 import { findLossyLinks } from '#core/wires/lossy-links.ts'
 import { makeFolder, syncPath } from '#process/durable.ts'
@@ -22,6 +22,8 @@ import type { TimingLog } from './timing-log.ts'
 import { type OutputLine, meansOf, parseMeasurements, type Value } from './measured.ts'
 import { queuePlots, queueValues, type TimedSample } from './queues.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
+import type { Failure } from '#core/status/failures.ts'
+import { inOrder, linkTo, type Moment, timelineLines, timelineTable } from './timeline.ts'
 
 /** Maximum number of output lines, and of samples of queues, in memory for plots and values; the file contains all lines. */
 export const maxMeasuredLines = 200_000
@@ -29,6 +31,8 @@ export const maxMeasuredLines = 200_000
 export const resultNames = {
   results: 'results.jsonl',
   page: 'index.html',
+  /** Steps, events and logs by their times. */
+  timeline: 'timeline.jsonl',
   environment: 'environment.json',
   /** Whether the hosts kept up, and their samples. */
   timing: 'timing.json',
@@ -38,6 +42,8 @@ export const resultNames = {
   experiment: 'experiment',
   /** Folders of the runs of an experiment with `matrix:` or `repeat:`, by number. */
   runs: 'runs',
+  /** Folders of the runs of `--shrink`, by number. */
+  shrinking: 'shrinking',
   /** Means and spreads of all runs. */
   summary: 'summary.csv',
   /** Values of each run. */
@@ -74,12 +80,36 @@ export type ResultEntry =
   | ({ readonly kind: 'queue' } & TimedSample)
   | { readonly kind: 'never'; readonly atMs: number; readonly step: string; readonly reason: string }
 
+/** What the VIOLIN of a run has reported. */
+export interface Observed {
+  readonly moments: readonly Moment[]
+  /** The first one of each machine. */
+  readonly failures: readonly Failure[]
+}
+
+function momentOf(entry: Exclude<ResultEntry, { kind: 'queue' }>): Moment {
+  const moment = { atMs: entry.atMs, kind: 'step', source: entry.step } as const
+  switch (entry.kind) {
+    case 'began':
+      return { ...moment, text: entry.does }
+    case 'output':
+      return { ...moment, kind: 'output', text: entry.text }
+    case 'ended':
+      return entry.good
+        ? { ...moment, text: 'succeeded' }
+        : { ...moment, text: `failed: ${entry.reason}`, isFailure: true }
+    case 'never':
+      return { ...moment, text: `never started: ${entry.reason}` }
+  }
+}
+
 export class Results {
   readonly folder: string
   readonly #stream: WriteStream
   readonly #entries: Exclude<ResultEntry, { kind: 'output' | 'queue' }>[] = []
   readonly #samples: TimedSample[] = []
   readonly #lines: OutputLine[] = []
+  readonly #moments: Moment[] = []
   readonly #cutSteps = new Set<string>()
   #verdict: Verdict = { faithful: null, warnings: [], steps: {} }
   /** The times in which a host fell behind. */
@@ -97,6 +127,8 @@ export class Results {
 
   add(entry: ResultEntry): void {
     this.#stream.write(`${JSON.stringify(entry)}\n`)
+    if (entry.kind !== 'queue' && (entry.kind !== 'output' || this.#moments.length < maxMeasuredLines))
+      this.#moments.push(momentOf(entry))
     if (entry.kind === 'queue') this.#keep(this.#samples, entry)
     else if (entry.kind !== 'output') this.#entries.push(entry)
     else if (entry.stream === 'stdout') this.#keep(this.#lines, entry)
@@ -171,14 +203,30 @@ export class Results {
   }
 
   /** Writes the plots and the page, and closes the log. Throws if the log could not be written, or the disk was full. */
-  async close(title: string, summary: string, steps: readonly ExperimentStep[]): Promise<void> {
+  async close(
+    title: string,
+    summary: string,
+    steps: readonly ExperimentStep[],
+    observed: Observed
+  ): Promise<void> {
     const startedAtMs = new Map(
       this.#entries.flatMap((one) => (one.kind === 'began' ? [[one.step, one.atMs] as const] : []))
     )
     const plots = [...this.#plots(steps, startedAtMs), ...cdfPlots(this.values)]
     for (const plot of plots)
       await this.writeFile(`${plot.title.toLowerCase().replaceAll(' ', '-')}.svg`, plotSvgFile(plot))
-    await this.writeFile(resultNames.page, this.#page(title, summary, steps, startedAtMs, plots))
+    const moments = inOrder([...this.#moments, ...observed.moments])
+    await this.writeFile(resultNames.timeline, timelineLines(moments))
+    const failures = observed.failures.map(({ reason }) => {
+      const isEvent = (moment: Moment): boolean =>
+        moment.isFailure === true && moment.atMs >= 0 && reason.startsWith(moment.text)
+      return `<p class="bad">${linkTo(moments, isEvent, reason)}</p>`
+    })
+    const body = `<p>${escape(summary)}</p>${failures.join('')}${warningsOf(this.#verdict.warnings)}
+<div class="plots">${plots.map(figureOf).join('\n')}</div>
+${this.#stepTable(steps, startedAtMs, moments)}
+${timelineTable(moments)}`
+    await this.writeFile(resultNames.page, pageOf(title, body))
     this.#stream.end()
     if (!this.#stream.closed) await once(this.#stream, 'close')
     if (this.#writeError !== null) throw this.#writeError
@@ -213,12 +261,10 @@ export class Results {
     return { ...series, behind }
   }
 
-  #page(
-    title: string,
-    summary: string,
+  #stepTable(
     steps: readonly ExperimentStep[],
     startedAtMs: ReadonlyMap<string, number>,
-    plots: readonly Plot[]
+    moments: readonly Moment[]
   ): string {
     const rows = steps.map(({ name }) => {
       const ended = this.#entries.find((one) => one.kind !== 'began' && one.step === name)
@@ -233,16 +279,16 @@ export class Results {
               ? ended.reason
               : ''
       const mark = this.#verdict.steps[name] === false ? ` <span class="bad">${behindLabel}</span>` : ''
+      const explained = linkTo(
+        moments,
+        (one) => one.isFailure === true && one.kind === 'step' && one.source === name,
+        reason
+      )
       const does = this.#entries.find((one) => one.kind === 'began' && one.step === name)
       const seconds = (ms: number | undefined): string => (ms === undefined ? '' : (ms / 1_000).toFixed(3))
-      return `<tr><td><span class="${good ? 'good' : 'bad'}">${good ? '✔' : '✖'}</span></td><td>${escape(name)}</td><td class="name"><code>${escape(does?.kind === 'began' ? does.does : '')}</code></td><td class="number">${seconds(from)}</td><td class="number">${ended?.kind === 'ended' ? seconds(ended.atMs) : ''}</td><td>${escape(reason)}${mark}</td></tr>`
+      return `<tr><td><span class="${good ? 'good' : 'bad'}">${good ? '✔' : '✖'}</span></td><td>${escape(name)}</td><td class="name"><code>${escape(does?.kind === 'began' ? does.does : '')}</code></td><td class="number">${seconds(from)}</td><td class="number">${ended?.kind === 'ended' ? seconds(ended.atMs) : ''}</td><td>${explained}${mark}</td></tr>`
     })
-    return pageOf(
-      title,
-      `<p>${escape(summary)}</p>${warningsOf(this.#verdict.warnings)}
-<div class="plots">${plots.map(figureOf).join('\n')}</div>
-<div class="scroll"><table><thead><tr><th></th><th>step</th><th>does</th><th class="number">began, s</th><th class="number">ended, s</th><th></th></tr></thead>
+    return `<div class="scroll"><table><thead><tr><th></th><th>step</th><th>does</th><th class="number">began, s</th><th class="number">ended, s</th><th></th></tr></thead>
 <tbody>${rows.join('\n')}</tbody></table></div>`
-    )
   }
 }

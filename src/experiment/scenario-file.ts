@@ -1,29 +1,29 @@
 /** Runs all runs of a scenario file into a folder of results. */
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { chmod } from 'node:fs/promises'
-import { basename, dirname, isAbsolute, join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import type { Host } from '#client/base/host.ts'
 import { getBuiltImage, supplyImages } from '#client/input/lab-images.ts'
-import { type ConfirmOutside, UsedFiles } from '#client/input/used-files.ts'
+import type { ConfirmOutside } from '#client/input/used-files.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { isPartOfSecret, secretsAmong } from '#core/base/secrets.ts'
-import { isEnvFile } from '#core/files/env-files.ts'
 import { formatJunit, type JunitCase } from '#core/checks/junit.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { makeFolder } from '#process/durable.ts'
 import { reportLine } from '#terminal/print.ts'
 import { readRuns, type Run } from '#topology/scenario/matrix.ts'
-import type { ParseOptions } from '#topology/parse.ts'
-import { parseScenario, type Scenario } from '#topology/scenario/scenario.ts'
-import { type FileListener, readBeside, readTopologyAndFiles } from '#client/input/topology-file.ts'
-import { reportFileNote } from '#client/input/file-notes.ts'
+import type { Scenario } from '#topology/scenario/scenario.ts'
 import { readFileAt, writeUserFile } from '#client/base/user-file.ts'
-import { Inputs } from './inputs.ts'
-import { runExperiment, type RunOptions, type Outcome } from './one-run.ts'
+import type { Inputs } from './inputs.ts'
+import { hasFailed, runExperiment, type RunOptions, type Outcome } from './one-run.ts'
 import { isResults, replaceResults } from './results-folder.ts'
 import { resultNames, Results } from './results.ts'
 import { describeRun, runSeries, type SeriesOutcome } from './series.ts'
+import type { Round } from '#core/faults/random-schedule.ts'
+import { withDrawnSteps } from '#topology/scenario/write-drawn.ts'
+import { type ScenarioFiles, ScenarioReader, type Settings, withRun } from './scenario-reader.ts'
+import { shrinkRun } from './shrink-run.ts'
 
 /** Omitted files that a note names. */
 const maxNamed = 5
@@ -37,6 +37,8 @@ export interface ExperimentOptions {
   readonly keep?: boolean
   /** Replaces the results of an earlier experiment. */
   readonly force?: boolean
+  /** After a failed run, removes drawn faults while it still fails, and writes that scenario beside the file. */
+  readonly shrink?: boolean
   /** Longest time until the VIOLIN runs (default: 120 s). */
   readonly timeoutMs?: number
   /** Interrupts the experiment, which still writes its results. */
@@ -49,7 +51,14 @@ export type ExperimentResult = {
   readonly folder: string
   /** The files and folders that the experiment used, and that its results lack; relative to the scenario. */
   readonly omitted: readonly string[]
-} & (Pick<Outcome, 'steps' | 'good' | 'failed' | 'faithful' | 'warnings'> | SeriesOutcome)
+  /** The scenario that `shrink` has written, and how many of its further runs have failed. */
+  readonly shrunk?: {
+    readonly file: string
+    readonly faults: number
+    readonly failedRuns: number
+    readonly runs: number
+  }
+} & (Pick<Outcome, 'steps' | 'good' | 'failed' | 'failures' | 'faithful' | 'warnings'> | SeriesOutcome)
 
 /** Runs an experiment, and prints its steps on standard error. A failed step is in the result. Throws ViolinError. */
 export async function runScenarioFile(
@@ -95,60 +104,131 @@ async function runAll(
   options: ExperimentOptions & { readonly confirmOutside: ConfirmOutside },
   report: Report
 ): Promise<ExperimentResult> {
-  const { output, keep = false, force = false, timeoutMs = 120_000 } = options
+  const { output, keep = false, force = false, shrink = false, confirmOutside } = options
   const { signal = new AbortController().signal } = options
   const data = readFileAt(path, 'choose a scenario file')
   const runs = readRuns(decodeText(data, path), path, settings.variables)
   // Reads all combinations first, so that a mistake is reported before any run.
-  const used = new UsedFiles(dirname(path))
-  const read = runs.map((one) => readScenario(path, data, withRun(settings, one), one, used))
-  const { name } = (read[0] as ScenarioFiles).scenario
+  const reader = new ScenarioReader(host, path, settings, confirmOutside)
+  const read = await Array.fromAsync(runs, (one) => reader.read(data, one))
+  const { name, drawn } = (read[0] as ScenarioFiles).scenario
   report.violin = name
   const folder = output ?? `${name}.results`
   checkFolder(folder, force)
-  if (keep && runs.length > 1)
+  if (keep && (runs.length > 1 || shrink))
     throw new ViolinError('usage', '--keep needs an experiment with one run', 'omit it, or use --set')
-  await used.permit(name, options.confirmOutside)
+  if (shrink) checkShrinking(path, drawn, force)
+  await reader.used.permit(name, confirmOutside)
   const omitted = [...new Set(read.flatMap(({ inputs }) => inputs.omitted))]
   if (omitted.length > 0) reportLine(`the results omit ${listFirst(omitted, maxNamed)}`)
   const entities = read.flatMap(({ scenario }) => scenario.topology.entities)
   await supplyImages(host.service, entities, { buildImage: (image) => getBuiltImage(host, image, signal) })
-  const run = (
-    index: number,
+  const runner = new Runner(host, { path, settings, folder }, { ...options, signal })
+  let failing: { readonly files: ScenarioFiles; readonly outcome: Outcome } | undefined
+  const run = async (
+    one: Run,
     into: string,
     onStarted: () => Promise<void>
   ): ReturnType<typeof runExperiment> => {
-    const { scenario, inputs } = read[index] as ScenarioFiles
-    const again = `violin run ${resultNames.experiment}/${basename(path)}${flagsOf(settings, runs[index] as Run, scenario)}`
-    const suffix = runs.length > 1 ? ` (${describeRun(runs[index] as Run)})` : ''
-    const onCases: RunOptions['onCases'] = (added) =>
-      report.results.push(...added.map((one) => ({ ...one, name: one.name + suffix })))
-    const ofRun: RunOptions = { keep, timeoutMs, again, omitted: inputs.omitted, onCases }
+    const files = read[runs.indexOf(one)] as ScenarioFiles
+    const suffix = runs.length > 1 ? ` (${describeRun(one)})` : ''
+    const outcome = await runner.run(files, into, onStarted, (added) =>
+      report.results.push(...added.map((junit) => ({ ...junit, name: junit.name + suffix })))
+    )
+    if (hasFailed(outcome)) failing ??= { files, outcome }
+    return outcome
+  }
+  const outcome = await replaceResults(folder, async (createFolder) => {
+    if (runs.length > 1)
+      return runSeries(name, { folder, createFolder, endsAtFailure: shrink }, runs, signal, run)
+    const { values: _values, ...only } = await run(runs[0] as Run, folder, createFolder)
+    return only
+  })
+  const shrunk = shrink && failing !== undefined ? await runner.shrink(reader, data, failing) : null
+  return { name, folder, omitted, ...outcome, ...(shrunk !== null && { shrunk }) }
+}
+
+/** Runs the readings of one scenario file. */
+class Runner {
+  readonly #host: Host
+  readonly #experiment: { readonly path: string; readonly settings: Settings; readonly folder: string }
+  readonly #options: ExperimentOptions & { readonly signal: AbortSignal }
+
+  constructor(
+    host: Host,
+    experiment: { readonly path: string; readonly settings: Settings; readonly folder: string },
+    options: ExperimentOptions & { readonly signal: AbortSignal }
+  ) {
+    this.#host = host
+    this.#experiment = experiment
+    this.#options = options
+  }
+
+  run(
+    { scenario, inputs, run }: ScenarioFiles,
+    into: string,
+    onStarted: () => Promise<void> = () => Promise.resolve(),
+    onCases: RunOptions['onCases'] = () => undefined
+  ): ReturnType<typeof runExperiment> {
+    const { path, settings, folder } = this.#experiment
+    const { keep = false, timeoutMs = 120_000, signal } = this.#options
+    const again = `violin run ${resultNames.experiment}/${basename(path)}${flagsOf(settings, run, scenario)}`
+    const startFolder = `${resolve(folder)}.failed-start`
     const create = async (): Promise<Results> => {
       await onStarted()
       return createResults(into, inputs)
     }
-    return runExperiment(host.service, scenario, create, signal, ofRun)
+    return runExperiment(this.#host.service, scenario, create, signal, {
+      keep,
+      timeoutMs,
+      again,
+      omitted: inputs.omitted,
+      startFolder,
+      onCases
+    })
   }
-  if (runs.length > 1) {
-    const outcome = await replaceResults(folder, (createFolder) =>
-      runSeries(name, { folder, createFolder }, runs, signal, (one, into, onStarted) =>
-        run(runs.indexOf(one), into, onStarted)
+
+  /** Each trial reads the text that it would write, so the file is what has failed. */
+  async shrink(
+    reader: ScenarioReader,
+    data: Uint8Array,
+    { files: { scenario, run }, outcome }: { readonly files: ScenarioFiles; readonly outcome: Outcome }
+  ): Promise<NonNullable<ExperimentResult['shrunk']> | null> {
+    const { path, folder } = this.#experiment
+    const textOf = (rounds: readonly Round[]): string =>
+      withDrawnSteps(decodeText(data, path), scenario.drawn, rounds, run)
+    let trials = 0
+    const shrunk = await shrinkRun(scenario.drawn, outcome, async (rounds) =>
+      this.run(
+        await reader.read(Buffer.from(textOf(rounds)), run),
+        join(folder, resultNames.shrinking, String(++trials))
       )
     )
-    return { name, folder, omitted, ...outcome }
+    if (shrunk === null) {
+      reportLine('the failure did not repeat with the same faults, so it cannot be shrunk')
+      return null
+    }
+    const { rounds, ...counts } = shrunk
+    const file = shrunkPath(path)
+    await writeUserFile(file, textOf(rounds), statSync(path).mode & 0o777)
+    return { file, faults: rounds.length, ...counts }
   }
-  const { steps, good, failed, faithful, warnings } = await replaceResults(folder, (create) =>
-    run(0, folder, create)
-  )
-  return { name, folder, omitted, steps, good, failed, faithful, warnings }
 }
 
-type Settings = Pick<ParseOptions, 'variables' | 'driver'>
+/** It lies beside the scenario, so that its relative paths hold. */
+function shrunkPath(path: string): string {
+  return path.replace(/(?:\.ya?ml)?$/i, '.shrunk.yaml')
+}
 
-/** Adds the variables of a run. */
-function withRun(settings: Settings, { variables }: Run): Settings {
-  return { ...settings, variables: new Map([...(settings.variables ?? []), ...variables]) }
+function checkShrinking(path: string, drawn: Scenario['drawn'], force: boolean): void {
+  if (drawn.length === 0)
+    throw new ViolinError(
+      'usage',
+      `${path} has no \`random:\` step whose faults --shrink could remove`,
+      'add one, or omit the flag'
+    )
+  if (existsSync(shrunkPath(path)) && !force)
+    throw new ViolinError('refused', `${shrunkPath(path)} already exists`, 'rename it, or use --force')
 }
 
 /** Returns the flags that repeat a run. A secret that the user has passed to a machine must be supplied again. */
@@ -160,47 +240,6 @@ function flagsOf(settings: Settings, run: Run, { topology }: Scenario): string {
     return isSecret ? ` --set "${name}=$${name}"` : ` --set '${name}=${value.replaceAll("'", "'\\''")}'`
   })
   return `${flags.join('')}${driver === undefined ? '' : ` --driver ${driver}`}`
-}
-
-interface ScenarioFiles {
-  readonly scenario: Scenario
-  readonly inputs: Inputs
-}
-
-function readScenario(
-  path: string,
-  data: Uint8Array,
-  { variables, driver }: Settings,
-  { repetition }: Run,
-  used: UsedFiles
-): ScenarioFiles {
-  const base = dirname(path)
-  const inputs = new Inputs(path, data)
-  const listener: FileListener = {
-    used,
-    onFile: (file, content) => inputs.add(file, content),
-    onTarget: (file, inside) => {
-      if (isEnvFile(basename(inside))) inputs.omit(file)
-    }
-  }
-  const scenario = parseScenario(decodeText(data, path), {
-    file: path,
-    onNote: reportFileNote,
-    ...(variables === undefined ? {} : { variables }),
-    readFile: (local, maxBytes) => {
-      const file = readBeside(base, used).readFile(local, maxBytes)
-      inputs.add(resolve(base, local), file.data)
-      return file
-    },
-    readTopology: (local, given) =>
-      readTopologyAndFiles(
-        isAbsolute(local) ? local : join(base, local),
-        { variables: given, ...(driver === undefined ? {} : { driver }) },
-        listener
-      )
-  })
-  const env = { REPETITION: String(repetition), ...scenario.env }
-  return { scenario: { ...scenario, env }, inputs }
 }
 
 /** Creates the folder of results, with the files that repeat the experiment. */

@@ -7,7 +7,7 @@ import { figureOf, pageOf, warningsOf } from '#plot/page.ts'
 import { escape } from '#plot/svg.ts'
 import { reportLine } from '#terminal/print.ts'
 import type { Run } from '#topology/scenario/matrix.ts'
-import type { Outcome } from './one-run.ts'
+import { hasFailed, type Outcome } from './one-run.ts'
 import { resultNames } from './results.ts'
 import {
   type MeasuredRun,
@@ -27,6 +27,7 @@ export interface SeriesOutcome {
   readonly steps: number
   readonly good: number
   readonly failed: readonly { readonly run: number; readonly step: string; readonly reason: string }[]
+  readonly failures: readonly (Outcome['failures'][number] & { readonly run: number })[]
   readonly faithful: Faithful
   /** Values that are missing, and hosts that fell behind. */
   readonly warnings: readonly string[]
@@ -39,7 +40,11 @@ export interface SeriesOutcome {
  */
 export async function runSeries(
   title: string,
-  { folder, createFolder }: { readonly folder: string; readonly createFolder: () => Promise<void> },
+  {
+    folder,
+    createFolder,
+    endsAtFailure
+  }: { readonly folder: string; readonly createFolder: () => Promise<void>; readonly endsAtFailure: boolean },
   runs: readonly Run[],
   signal: AbortSignal,
   runOne: (
@@ -64,24 +69,38 @@ export async function runSeries(
       )
       measured.push({ ...run, values })
       outcomes.push(outcome)
+      if (endsAtFailure && hasFailed(outcome)) break
     }
   } finally {
     if (created !== undefined)
-      await writeSummary(title, folder, measured, variables, warningsOfRuns(outcomes))
+      await writeSummary(title, folder, measured, variables, [
+        ...failuresOfRuns(outcomes),
+        ...warningsOfRuns(outcomes)
+      ])
   }
   const sum = (count: (outcome: Outcome) => number): number =>
     outcomes.reduce((total, outcome) => total + count(outcome), 0)
   const missing = missingValues(measured)
   for (const warning of missing) reportLine(`! ${warning}`)
   return {
-    runs: runs.length,
+    runs: outcomes.length,
     steps: sum(({ steps }) => steps),
     good: sum(({ good }) => good),
     failed: outcomes.flatMap(({ failed }, index) => failed.map((one) => ({ run: index + 1, ...one }))),
+    failures: outcomes.flatMap(({ failures }, index) => failures.map((one) => ({ run: index + 1, ...one }))),
     faithful: allFaithful(outcomes),
     warnings: [...warningsOfRuns(outcomes), ...missing],
     summary: summarize(measured)
   }
+}
+
+function failuresOfRuns(outcomes: readonly Outcome[]): string[] {
+  return outcomes.flatMap(({ failed, failures }, index) =>
+    [
+      ...failures.map(({ reason }) => reason),
+      ...failed.slice(0, 1).map(({ step, reason }) => `${step} failed: ${reason}`)
+    ].map((text) => `run ${index + 1}: ${text}`)
+  )
 }
 
 function warningsOfRuns(outcomes: readonly Outcome[]): string[] {

@@ -62,6 +62,10 @@ export class Fabric {
     this.#macs.reserve(nics)
   }
 
+  forgetLearnedMacs(): void {
+    this.#macs.forgetLearned()
+  }
+
   /** Makes this host an edge. `uplink` is null while the vLAN has no vSwitch; local ports still reach one another. */
   setEdge(uplink: TrunkTag | null): void {
     // A vSwitch learned the MACs behind its downlinks. For an edge, all remote MACs are behind the uplink.

@@ -88,6 +88,13 @@ export class MacTable {
     }
   }
 
+  /** Removes all MACs that are not static. */
+  forgetLearned(): void {
+    for (let entry = 0; entry < this.#seen.length; entry++) {
+      if (this.#seen[entry] !== Infinity) this.#seen[entry] = -Infinity
+    }
+  }
+
   /** Removes all MACs behind trunks: locations below zero. */
   forgetTrunks(): void {
     for (let entry = 0; entry < this.#value.length; entry++) {

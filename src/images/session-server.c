@@ -190,8 +190,9 @@ static void copy_output(struct pollfd *pipe, int port)
 
 static void report_exit(int reports, const char *id, int status)
 {
-    /* The files of a command that has ended survive the end of the slice. */
-    if (sys(access, "/violin/keep", 0) == 0)
+    /* The files of a command that has ended survive the end of the slice. In a test of crashes, that would hide lost writes. */
+    if (sys(access, "/violin/keep", 0) == 0 && sys(access, "/violin/linux-writeback", 0) != 0
+        && sys(access, "/violin/disk-fault", 0) != 0)
         sys(sync, 0);
     sys(unlink, joined(STATE, id, ".sid"));
     write_text(reports, joined("exit ", id, " ", decimal(status), "\n"));

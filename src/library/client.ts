@@ -124,6 +124,7 @@ checkMethods(
         junit: 'string',
         keep: 'boolean',
         force: 'boolean',
+        shrink: 'boolean',
         timeoutMs: 'number',
         signal: 'object',
         variables: 'object',

@@ -1,4 +1,5 @@
 /** A host for one test: a lab with a single host on loopback. Its keeper removes it, also if the test is killed. */
+import { withLinuxWriteback } from '#core/faults/writeback.ts'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import type { Service } from '#api/contract.ts'
@@ -46,7 +47,7 @@ export async function temporaryHost(...args: [options?: TemporaryHostOptions]): 
     throw new ViolinError('boot-failed', errorData(error).message, doctorRemedy)
   })
   const movePorts = moveToLoopback(() => ports.reserve())
-  const api = serviceOf(host.folder, undefined, movePorts)
+  const api = serviceOf(host.folder, undefined, (topology) => movePorts(withLinuxWriteback(topology)))
   return new TemporaryClient(api, host.folder, cleanup.move())
 }
 

@@ -3,9 +3,16 @@ import type { Service, TraceRequest } from '#api/contract.ts'
 import type { ChangeEvent, CheckpointRow, EventRow, LogLine, Show, Stats } from '#api/results.ts'
 import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { errorData } from '#core/base/errors.ts'
-import { type MachineFault, parseClockOffset } from '#core/status/machine-faults.ts'
+import { type ActiveFault, listFaults } from '#core/faults/active.ts'
+import {
+  type FaultKind,
+  type FaultOptions,
+  type Group,
+  type OptionsOf,
+  parseFault
+} from '#core/faults/kinds.ts'
+import type { DiskMode } from '#core/faults/machine-faults.ts'
 import type { CheckReport } from '#core/spec/check.ts'
-import type { PathRule } from '#core/spec/path-rules.ts'
 import type { Trace } from '#core/trace/result.ts'
 import { resolveNic } from '#client/input/names.ts'
 import { copyIn, type CopyOptions, copyOut } from '#client/streams/copy.ts'
@@ -15,10 +22,13 @@ import { type Capture, type CaptureOptions, type CaptureOutput, startCapture } f
 import type { CheckOptions, ChecksSource } from './checks.ts'
 import { type Command, type Completed, execIn, type ExecOptions } from './exec.ts'
 import { linkChangeOf, type LinkWords } from './link.ts'
-import { type DelayOptions, delayOf, type Group, type PartitionOptions, partitionOf } from './path-faults.ts'
+import { type DelayOptions, InjectedFault, optionTypesOf, type PartitionOptions } from './fault.ts'
 import { findPort } from './ports.ts'
 import { type EntityProcess, spawnIn } from './process.ts'
 import { Resources, type Subscription } from './resources.ts'
+import { reportEnds } from '#client/lifecycle/report-ends.ts'
+import { injectFault } from '#client/lifecycle/inject-fault.ts'
+import { type Failure, failuresIn } from '#core/status/failures.ts'
 
 export interface TimeoutOptions {
   /** Longest time to wait (default: 120 s). */
@@ -127,28 +137,72 @@ export class Violin implements AsyncDisposable {
     return checkMethods(watched, { wait: [], stop: [] })
   }
 
-  /** Drops the packets between two groups of machines, until `heal`. */
-  async partition(from: Group, to: Group, options: PartitionOptions & TimeoutOptions = {}): Promise<void> {
-    await this.#pathFault(partitionOf(from, to, options), options)
+  /** Drops the packets between two groups of machines. */
+  partition(from: Group, to: Group, options: PartitionOptions & TimeoutOptions = {}): Promise<InjectedFault> {
+    return this.#inject('partition', [from, to], options)
   }
 
-  /** Adds a delay such as `40ms` in each direction between two groups of machines, until `heal`. */
-  async delay(
+  /** Adds a delay such as `40ms` in each direction between two groups of machines. */
+  delay(
     from: Group,
     to: Group,
     by: string,
     options: DelayOptions & TimeoutOptions = {}
-  ): Promise<void> {
-    await this.#pathFault(delayOf(from, to, by, options), options)
+  ): Promise<InjectedFault> {
+    return this.#inject('delay', [from, to], { ...options, by })
   }
 
-  /** Ends all partitions and delays of these calls, resumes all programs, and resets all clocks. */
-  async heal({ timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
-    await this.#service.heal({ violin: this.#id, timeoutMs })
+  /** Pauses the program of a machine and its descendants. */
+  pause(entity: Group, options: OptionsOf<'pause'> = {}): Promise<InjectedFault> {
+    return this.#inject('pause', [entity], options)
   }
 
-  async #pathFault(fault: PathRule, { timeoutMs = defaultTimeoutMs }: TimeoutOptions): Promise<void> {
-    await this.#service.pathFault({ violin: this.#id, fault, timeoutMs })
+  /** Kills the program of a machine and its descendants, and keeps it down. */
+  kill(entity: Group, options: OptionsOf<'kill'> = {}): Promise<InjectedFault> {
+    return this.#inject('kill', [entity], options)
+  }
+
+  /** Cuts the power of a virtual machine with `keep:`. It loses the writes that it has not synced. */
+  crash(entity: Group, options: OptionsOf<'crash'> = {}): Promise<InjectedFault> {
+    return this.#inject('crash', [entity], options)
+  }
+
+  /** Continues a paused program, starts a killed one, or boots a crashed machine. */
+  async resume(entity: Group): Promise<void> {
+    await this.#inject('resume', [entity], {})
+  }
+
+  /** Makes the disks of a virtual machine with `keep:` slow, stalled, failing or full. */
+  disk(entity: Group, mode: DiskMode, options: OptionsOf<'disk'> = {}): Promise<InjectedFault> {
+    return this.#inject('disk', [entity], { ...options, mode })
+  }
+
+  /** Sets the clock of a machine to its host's time plus an offset such as `+5s` or `-250ms`. `0` resets the clock. */
+  clock(entity: Group, offset: string, options: OptionsOf<'clock'> = {}): Promise<InjectedFault> {
+    return this.#inject('clock', [entity], { ...options, by: offset })
+  }
+
+  /** Returns its active faults, as `violin fault list`. */
+  async faults(): Promise<ActiveFault[]> {
+    return listFaults(await this.show())
+  }
+
+  /** Ends the faults with these `ids`, or all. */
+  async heal({
+    ids,
+    timeoutMs = defaultTimeoutMs
+  }: TimeoutOptions & { readonly ids?: readonly string[] } = {}): Promise<void> {
+    await this.#service.heal({ violin: this.#id, ...(ids && { ids }), timeoutMs })
+  }
+
+  async #inject(
+    kind: FaultKind,
+    groups: readonly Group[],
+    options: FaultOptions & TimeoutOptions
+  ): Promise<InjectedFault> {
+    const { timeoutMs = defaultTimeoutMs } = options
+    const { ids } = await injectFault(this.#service, this.#id, parseFault(kind, groups, options), timeoutMs)
+    return new InjectedFault(ids, async () => (this.#isDeleted ? undefined : this.heal({ ids, timeoutMs })))
   }
 
   /** Changes the conditions of a link. Omitted settings stay. */
@@ -169,26 +223,6 @@ export class Violin implements AsyncDisposable {
   /** Restores a link that was cut. */
   linkUp(nic: string, options: TimeoutOptions = {}): Promise<LinkState> {
     return this.#link(nic, { down: false }, options)
-  }
-
-  /** Pauses the program of a machine and its descendants, until `resume`. */
-  pause(entity: string): Promise<void> {
-    return this.#machineFault(entity, { action: 'pause' })
-  }
-
-  /** Kills the program of a machine and its descendants. It stays down until `resume`. */
-  kill(entity: string): Promise<void> {
-    return this.#machineFault(entity, { action: 'kill' })
-  }
-
-  /** Continues a paused program, or starts a killed one. */
-  resume(entity: string): Promise<void> {
-    return this.#machineFault(entity, { action: 'resume' })
-  }
-
-  /** Sets the clock of a machine to its host's time plus an offset such as `+5s` or `-2h`. `0` resets the clock. */
-  async clock(entity: string, offset: string): Promise<void> {
-    await this.#machineFault(entity, { action: 'clock', offsetS: parseClockOffset(offset) })
   }
 
   /** Stops an entity. Without `keep:` its changed files go to the trash. */
@@ -253,6 +287,12 @@ export class Violin implements AsyncDisposable {
     return Array.fromAsync(this.#service.events({ follow: false, violin: this.#id }))
   }
 
+  /** Returns the failed programs and machines among its events. A kill, a crash or a stop by the caller is none. */
+  async failures(): Promise<Failure[]> {
+    if (!this.#isDeleted) await reportEnds(this.#service, this.#id)
+    return failuresIn(await this.events())
+  }
+
   /** Returns the stored output of a machine, or of all machines, sorted by time. `tail`: lines from the end of each log. */
   async logs(machine: string | null = null, { tail }: { readonly tail?: number } = {}): Promise<LogLine[]> {
     const query = {
@@ -307,10 +347,6 @@ export class Violin implements AsyncDisposable {
     this.#isDeleted = true
   }
 
-  async #machineFault(entity: string, fault: MachineFault): Promise<void> {
-    await this.#service.machineFault({ violin: this.#id, entity, ...fault })
-  }
-
   async #link(
     nic: string,
     change: LinkRequest,
@@ -346,17 +382,20 @@ checkMethods(Violin.prototype, {
   copyTo: ['entity', 'local', 'path', copyOptions],
   copyFrom: ['entity', 'path', 'local', copyOptions],
   capture: ['target', 'output', { onWarning: 'function', finish: 'object', signal: 'object' }],
-  partition: ['from', 'to', { oneWay: 'boolean', ...timeout }],
-  delay: ['from', 'to', 'by', { oneWay: 'boolean', jitter: 'any', loss: 'any', ...timeout }],
-  heal: [timeout],
+  partition: ['from', 'to', { ...optionTypesOf('partition'), ...timeout }],
+  delay: ['from', 'to', 'by', { ...optionTypesOf('delay'), ...timeout }],
+  pause: ['entity', optionTypesOf('pause')],
+  kill: ['entity', optionTypesOf('kill')],
+  crash: ['entity', optionTypesOf('crash')],
+  resume: ['entity'],
+  disk: ['entity', 'mode', optionTypesOf('disk')],
+  clock: ['entity', 'offset', optionTypesOf('clock')],
+  faults: [],
+  heal: [{ ids: 'object', ...timeout }],
   setLink: ['nic', 'settings', timeout],
   resetLink: ['nic', timeout],
   linkDown: ['nic', { carrier: 'boolean', ...timeout }],
   linkUp: ['nic', timeout],
-  pause: ['entity'],
-  kill: ['entity'],
-  resume: ['entity'],
-  clock: ['entity', 'offset'],
   stop: ['entity', timeout],
   start: ['entity', timeout],
   checkpoint: ['name', { replace: 'boolean', ...timeout }],
@@ -366,6 +405,7 @@ checkMethods(Violin.prototype, {
   check: ['checks', { maxDeadlineMs: 'number', variables: 'object', signal: 'object' }],
   trace: ['from', 'to', { ipv6: 'boolean', tcp: 'number', bytes: 'number', ...timeout }],
   events: [],
+  failures: [],
   logs: ['machine', { tail: 'number' }],
   watch: [],
   delete: [{ volumes: 'boolean', ...timeout }]

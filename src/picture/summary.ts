@@ -1,7 +1,7 @@
 /** Describes the state of a VIOLIN in one sentence: the cause first, then its effects. Pure. */
 import { describeFramesOnly } from '#core/status/frames-only.ts'
 import { counted } from '#core/base/list-first.ts'
-import { describeFaults } from '#core/status/machine-faults.ts'
+import { describeFaults } from '#core/faults/machine-faults.ts'
 import { isProgramFault, type ProgramStatus } from '#core/status/program.ts'
 import { describePathRule } from '#core/spec/path-rules.ts'
 import type { Show, ShowEntity } from '#api/results.ts'

@@ -30,7 +30,11 @@ th { text-align: left; font-weight: 600; color: var(--dim); font-size: .85rem }
 th, td { padding: .3rem .7rem .3rem 0; border-bottom: 1px solid var(--rule); vertical-align: top; white-space: nowrap }
 td.name { white-space: normal; min-width: 18rem } td small { display: block; color: var(--dim); white-space: normal }
 .number { text-align: right } .good { color: var(--good) } .bad { color: var(--bad); font-weight: 600 }
-code { font: .8rem ui-monospace, monospace; color: var(--dim) }
+.timeline td { padding-block: .1rem; border: 0 } .timeline .text { white-space: pre-wrap; overflow-wrap: anywhere; width: 100% }
+.timeline .step { background: var(--card); font-weight: 600 } .timeline .log, .timeline .output { color: var(--dim) }
+.timeline .log .text, .timeline .output .text { font: .8rem/1.7 ui-monospace, monospace }
+.timeline tr { scroll-margin-top: 80vh } .timeline tr:target { outline: 2px solid var(--bad); outline-offset: -2px } a { color: inherit }
+code { font: .8rem ui-monospace, monospace; color: var(--dim); white-space: pre-wrap }
 .plots { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(30rem, 100%), 1fr)); gap: 1rem; margin-top: 1rem }
 figure { margin: 0; padding: 1rem; background: var(--card); border: 1px solid var(--rule); border-radius: .5rem }
 svg { display: block; width: 100%; height: auto } svg text { font: 12px system-ui, sans-serif; fill: var(--dim) }

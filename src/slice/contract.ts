@@ -11,7 +11,7 @@ import type { LanAccess } from '#core/access/policy.ts'
 import type { RouteGraph } from '#core/layout/shortest-paths.ts'
 import type { Endpoint } from '#core/routing/reachable-names.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
-import type { FaultRequest } from '#core/status/machine-faults.ts'
+import type { FaultRequest } from '#core/faults/machine-faults.ts'
 import type { PingOutcome, PingRoute } from '#core/status/ping.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -136,6 +136,8 @@ export interface SliceSpec {
     }[]
     /** Absent: all frames pass. */
     readonly access?: LanAccess
+    /** Its ports must know the port that sent each frame. */
+    readonly isPartitioned?: true
     /** Its ends; absent: it has a vSwitch. */
     readonly wire?: readonly WireEnd[]
   })[]

@@ -12,10 +12,11 @@ import { isCorrection } from '#core/files/corrections.ts'
 import { defaultDiskRule } from '#core/files/kept-files.ts'
 import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { isLiveChange, nicChanges, needsSameMachine, restartCauses } from '#core/run/machine-change.ts'
-import type { FaultRequest } from '#core/status/machine-faults.ts'
+import type { FaultRequest } from '#core/faults/machine-faults.ts'
 import { hasEnded } from '#core/status/program.ts'
 import { afterFailure, restartDelayMs } from '#core/run/restarts.ts'
 import {
+  crashNotice,
   bootQueueReason,
   failedChangeNotice,
   heldNotice,
@@ -39,7 +40,14 @@ import type { SliceEntity, SliceSpec } from './contract.ts'
 import { holdStart, runCheck, sessionOf } from './entity-session.ts'
 import { faultSession } from './fault-session.ts'
 import type { EntityState, EntityStatus } from './status.ts'
-import { createEntry, type EntityEntry, isAlive, type MachineRun, statusOf } from './entity-state.ts'
+import {
+  createEntry,
+  type EntityEntry,
+  isAlive,
+  type MachineRun,
+  reportProgram,
+  statusOf
+} from './entity-state.ts'
 import { inheritedUsers } from '#process/ids/user-namespace.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { overlayWork } from './machines/netns/kept-root.ts'
@@ -202,7 +210,11 @@ export class Entities {
         return spec == null ? [] : [[entity.name, { ...spec, claim: entity.claim }] as const]
       })
     )
-    for (const entry of this.#entries.values()) if (!desired.has(entry.name)) entry.desired = null
+    for (const entry of this.#entries.values()) {
+      const next = desired.get(entry.name)
+      if (next === undefined || next.generation !== entry.desired?.generation) reportProgram(entry)
+      if (next === undefined) entry.desired = null
+    }
     for (const [name, spec] of desired) {
       const entry = this.#entries.get(name) ?? this.#add(name)
       const changed = entry.desired === null || !needsSameMachine(entry.desired, spec)
@@ -214,6 +226,7 @@ export class Entities {
         if (asksForStart) this.#resetRetries(entry, true)
       } else if (changed || entry.failedVersion !== version) this.#resetRetries(entry, changed)
       if (asksForStart) this.#endHopelessStart(entry)
+      if (asksForStart) entry.isCrashed = false
       if (spec.claim > (entry.superseded?.claim ?? 0)) entry.superseded = null
       this.#ports.setLinks(entry)
       if (entry.run?.isNetworkUp === true) this.#ports.open(entry, entry.run)
@@ -229,6 +242,10 @@ export class Entities {
     this.#isDaemonConnected = connected
     if (!connected) void this.hold.end()
     for (const entry of this.#entries.values()) void this.#reconcile(entry)
+  }
+
+  reportPrograms(): void {
+    for (const entry of this.#entries.values()) reportProgram(entry)
   }
 
   statuses(): EntityStatus[] {
@@ -247,10 +264,28 @@ export class Entities {
         `${request.entity} does not run on this host`,
         'find its host: violin show NAME'
       )
-    if ('fault' in request) return faultSession(entry, this.hold, request.fault)
+    if ('fault' in request)
+      return faultSession(
+        entry,
+        {
+          hold: this.hold,
+          setCrashed: (isCrashed) => this.#setCrashed(entry, isCrashed),
+          report: () => this.#options.onChange(this.#status(entry))
+        },
+        request.fault
+      )
     if ('freeze' in request)
       return request.freeze === 'start' ? holdStart(entry) : this.copies.openFreeze(request)
     return sessionOf(entry, this.hold, request)
+  }
+
+  /** The entity stays `pending` with its claim, so no other host takes it over. */
+  #setCrashed(entry: EntityEntry, isCrashed: boolean): void {
+    entry.isCrashed = isCrashed
+    // The end of the machine is no further failure.
+    entry.hasFailed ||= isCrashed
+    this.#setState(entry, 'pending', isCrashed ? crashNotice : '')
+    void this.#reconcile(entry)
   }
 
   /** Returns the function that serves the session of a pause. */
@@ -393,7 +428,7 @@ export class Entities {
     }
     if (run !== null || desired === null || entry.retryTimer !== null || entry.failedVersion !== null)
       return false
-    if (this.#waits(entry, desired) || this.#waitsForOthers(entry, desired)) return false
+    if (entry.isCrashed || this.#waits(entry, desired) || this.#waitsForOthers(entry, desired)) return false
     const isHeld = this.hold.delaysStart(entry, desired)
     if (isHeld || this.#countBooting() >= maxBoots) {
       this.#setState(entry, 'pending', isHeld ? heldNotice : bootQueueReason)
@@ -712,8 +747,10 @@ export class Entities {
     run.freeze?.cancel()
     run.mirrorWait?.cancel()
     run.copy?.stream.destroy()
-    if (this.#savesRoots) await this.formerRoots.stop(run, endsUnasked(entry, run))
-    else await run.machine.stop(run.freeze !== null)
+    // The shutdown writes the disk.
+    if (run.diskFault !== undefined && !entry.hasFailed) await run.diskFault.end()
+    if (this.#savesRoots && !entry.isCrashed) await this.formerRoots.stop(run, endsUnasked(entry, run))
+    else await run.machine.stop(run.freeze !== null || entry.isCrashed)
     run.output.endLines()
     this.#ports.remove(run)
     entry.run = null
@@ -868,6 +905,7 @@ export class Entities {
 
   #remove(entry: EntityEntry): void {
     if (entry.retryTimer !== null) clearTimeout(entry.retryTimer)
+    for (const { timer } of entry.faultEnds.values()) clearTimeout(timer)
     this.#endSessionWait(entry)
     this.#entries.delete(entry.name)
     if (this.#entries.size === 0) this.#onEmpty?.()

@@ -1,4 +1,5 @@
 /** Connects the vNICs of machines to the ports of the forwarder. */
+import type { Senders } from '#core/faults/tables.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { parseIpv4 } from '#core/ip/ipv4.ts'
 import { parseIpv6 } from '#core/ip/ipv6.ts'
@@ -18,6 +19,7 @@ import type { MachineSetup } from './machines/contract.ts'
 import type { Hold } from './machines/hold.ts'
 import { toPortImpairment } from './port-impairment.ts'
 import type { TapRequest } from './tap-requests.ts'
+import { seedFor } from '#frame/links/random.ts'
 
 /** An announcement can be lost, as before a new slice has found the vSwitch. */
 const announcementDelaysMs = [0, 1_000, 3_000]
@@ -143,7 +145,17 @@ export class EntityPorts {
     const name = `${entry.name}:${nic}`
     const impairment = toPortImpairment(this.#hold.linkOf(entry, own), name)
     const paths = this.paths[name]
-    return paths === undefined ? impairment : { ...impairment, paths }
+    if (paths === undefined) return impairment
+    // Otherwise all receivers of a rule would lose the same packets.
+    const withOwnSeeds = (senders: readonly Senders[]): Senders[] =>
+      senders.map((one) => (one.seed === undefined ? one : { ...one, seed: seedFor(one.seed, name) }))
+    const ports = Object.entries(paths.byPort ?? {}).map(
+      ([port, senders]) => [port, withOwnSeeds(senders)] as const
+    )
+    return {
+      ...impairment,
+      paths: { ...paths, senders: withOwnSeeds(paths.senders), byPort: Object.fromEntries(ports) }
+    }
   }
 
   open(entry: EntityEntry, run: MachineRun): void {

@@ -11,6 +11,14 @@ import type { RunHealth } from './run-health.ts'
 import { bindStoreName } from './shared-name.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import type { RunChecks } from './run-checks.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import {
+  type DiskFault,
+  type FaultyPart,
+  type MachineFaults,
+  singleFaults
+} from '#core/faults/machine-faults.ts'
+import { isProgramFault } from '#core/status/program.ts'
 
 /** The time in which the programs of a machine stand still for a copy (copies/outgoing.ts). */
 interface Freeze {
@@ -45,6 +53,8 @@ export interface MachineRun {
   isNetworkUp: boolean
   runningSince: number | null
   hasFailedScript: boolean
+  /** `end` never rejects. Absent: its disks work. */
+  diskFault?: DiskFault & { readonly end: () => Promise<void> }
   openSessions: number
   /** Those of its driver. */
   warnings: readonly string[]
@@ -80,8 +90,12 @@ export interface EntityEntry {
   failure: Diagnosis | null
   /** The reports of its latest machine, which explain a failure after the end of that machine, too. */
   health: RunHealth | null
+  /** `violin fault crash` has cut its power. */
+  isCrashed: boolean
   /** Ends with the latest action of `violin fault`, for which the next one waits. Never rejects. */
   lastFault: Promise<void>
+  /** The faults that end by themselves. An entry can outlast its fault. */
+  readonly faultEnds: Map<FaultyPart, { readonly at: number; readonly timer: NodeJS.Timeout }>
   bootMs: number | null
   failures: number
   retryTimer: NodeJS.Timeout | null
@@ -107,7 +121,9 @@ export function createEntry(name: string): EntityEntry {
     reason: '',
     failure: null,
     health: null,
+    isCrashed: false,
     lastFault: Promise.resolve(),
+    faultEnds: new Map(),
     bootMs: null,
     failures: 0,
     retryTimer: null,
@@ -118,6 +134,44 @@ export function createEntry(name: string): EntityEntry {
 /** Returns whether the machine of an entity has booted and still works. */
 export function isAlive({ state, canEnter }: EntityEntry): boolean {
   return state === 'running' || canEnter
+}
+
+/** Reports the end of a program that no poll has found yet. The end of its machine would hide it. */
+export function reportProgram({ run, health, state }: EntityEntry): void {
+  if (state === 'running' && health?.report != null) run?.machine.checkProgram?.()
+  health?.flush()
+}
+
+/** Returns null if it has none. */
+export function faultsOf(entry: EntityEntry): MachineFaults | null {
+  const faults = entry.isCrashed ? ({ isCrashed: true } as const) : faultsOfMachine(entry)
+  const parts = singleFaults(entry.name, faults).map(({ part }) => part)
+  const ends = [...entry.faultEnds].flatMap(([part, { at }]) =>
+    parts.includes(part) ? [[part, at] as const] : []
+  )
+  if (parts.length === 0) return null
+  return ends.length === 0 ? faults : { ...faults, endsAt: Object.fromEntries(ends) }
+}
+
+function faultsOfMachine({ state, health, run }: EntityEntry): MachineFaults {
+  if (health === null || (state !== 'running' && state !== 'booting')) return {}
+  const { report, clockOffsetS } = health
+  const { end: _, ...disk } = run?.diskFault ?? {}
+  return {
+    ...(report !== null && isProgramFault(report.state) && { program: report.state }),
+    ...(clockOffsetS !== 0 && { clockOffsetS }),
+    ...('mode' in disk && { disk })
+  }
+}
+
+/** Throws ViolinError `refused` if the files of a machine cannot be copied now. A copy syncs them. */
+export function assertDiskWorks({ name, run }: EntityEntry): void {
+  if (run?.diskFault !== undefined)
+    throw new ViolinError(
+      'refused',
+      `the disk of ${name} is ${run.diskFault.mode}`,
+      'end that first: violin fault heal'
+    )
 }
 
 /** Returns the status of an entity for the daemon. `isUp` returns whether a machine is connected to a port. */
@@ -138,7 +192,7 @@ export function statusOf(
   const claim = desired?.claim ?? run?.spec.claim ?? 0
   const restart = entry.failedChange === null ? [] : [entry.failedChange]
   const warnings = run === null ? [] : [...restart, ...warningsOf(run)].slice(0, maxWarnings)
-  const faults = state === 'running' ? entry.health?.faults : null
+  const faults = faultsOf(entry)
   const firstProcess = run?.machine.firstProcess ?? null
   return {
     name,

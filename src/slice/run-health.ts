@@ -1,5 +1,4 @@
 /** Keeps what a machine reports about its program and its disk, the result of its health check, and the offset of its clock. */
-import { activeFaults, type MachineFaults } from '#core/status/machine-faults.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Health } from '#core/status/health.ts'
 import { type ProgramReport, type ProgramStatus, settledMs } from '#core/status/program.ts'
@@ -45,10 +44,6 @@ export class RunHealth {
     return this.#program
   }
 
-  get faults(): MachineFaults | null {
-    return activeFaults(this.#program, this.clockOffsetS)
-  }
-
   setProgram(report: ProgramReport): void {
     if (isDeepEqual(report, this.#program)) return
     this.#program = report
@@ -83,6 +78,11 @@ export class RunHealth {
     if (this.#program?.state !== 'running' || this.#settledRestarts === this.#program.restarts) return
     this.#settledRestarts = this.#program.restarts
     this.#reportSoon()
+  }
+
+  /** Reports a change that still waits. */
+  flush(): void {
+    if (this.#reportTimer !== null) this.reportNow()
   }
 
   reportNow(): void {

@@ -349,6 +349,7 @@ export class Slice {
       hasShortcuts: lan.switching === undefined,
       isCable: lan.cable === true,
       isHub: lan.switching === 'hub',
+      isPartitioned: lan.isPartitioned === true,
       mayRest: spec.mayRest === true,
       slowdown: spec.slowdown ?? 1,
       thread: lan.thread ?? 0
@@ -440,6 +441,8 @@ export class Slice {
   }
 
   async #counters(): Promise<SliceCounters> {
+    // A caller that then reads the events finds each end of a program until now.
+    this.#entities.reportPrograms()
     const worker = await this.#forwarder.status({ watchesStalls: true })
     const { violin } = this.#parts.start
     const names = new Map(

@@ -11,8 +11,8 @@ import { maxHistoryRuns, runIdPattern } from '#core/files/file-history.ts'
 import { linkDirections } from '#core/spec/link.ts'
 import { maxThreads } from '#core/spec/words.ts'
 import { maxHostNics, maxWarnings } from '#core/spec/limits.ts'
-import { maxClockOffsetS } from '#core/status/machine-faults.ts'
-import { healthStates, programFaults, programStates } from '#core/status/program.ts'
+import { diskModes, faultyParts, maxClockOffsetS, programFaults } from '#core/faults/machine-faults.ts'
+import { healthStates, programStates } from '#core/status/program.ts'
 import { kemText } from './trunks/kem.ts'
 import { maxVolumes } from '#core/spec/words.ts'
 
@@ -62,7 +62,10 @@ const nicStatus = z.object({
 
 export const machineFaults = z.object({
   program: z.enum(programFaults).exactOptional(),
-  clockOffsetS: z.int().min(-maxClockOffsetS).max(maxClockOffsetS).exactOptional()
+  clockOffsetS: z.number().min(-maxClockOffsetS).max(maxClockOffsetS).exactOptional(),
+  disk: z.object({ mode: z.enum(diskModes), delayMs: z.int().min(1).exactOptional() }).exactOptional(),
+  isCrashed: z.literal(true).exactOptional(),
+  endsAt: z.partialRecord(z.enum(faultyParts), z.int().min(0)).exactOptional()
 })
 
 export type EntityState = EntityStatus['state']

@@ -196,7 +196,10 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
     async *rollback({ violin }) {
       yield { kind: 'done', text: `${violin} has returned to a checkpoint` }
     },
-    machineFault: ({ offsetS }) => Promise.resolve({ faults: offsetS ? { clockOffsetS: offsetS } : {} }),
+    machineFault: async ({ entity, offsetS }) => {
+      const faults = offsetS ? { clockOffsetS: offsetS } : {}
+      return { faults, machines: [entity].flat().map((name) => ({ name, faults })) }
+    },
     async *removeNic({ entity, nic }) {
       yield { kind: 'done', text: `${entity} has no ${nic} any more` }
     },
@@ -386,7 +389,7 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
       }
       return { version: 2 }
     },
-    pathFault: () => Promise.resolve({ version: 2 }),
+    pathFault: ({ fault }) => Promise.resolve({ version: 2, fault }),
     heal: () => Promise.resolve({ version: 3 }),
     link: async ({ violin, entity, nic, reset, set, down }) => {
       const topology = find(violin)

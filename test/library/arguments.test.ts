@@ -61,8 +61,13 @@ it('a call names its mistake, and the nearest known option', async () => {
       ['a', 'b', { oneWay: 'yes' }],
       /has the type string; pass a value of the type boolean$/
     ],
-    [net, 'delay', ['a', 'b', '1ms', { port: 80 }], /"port"; use one of oneWay, jitter, loss, timeoutMs$/],
-    [net, 'kill', ['a', 'b'], /^kill\(\) got 2 arguments, but takes 1; write kill\(entity\)$/],
+    [
+      net,
+      'delay',
+      ['a', 'b', '1ms', { queue: 80 }],
+      /"queue"; use one of oneWay, port, jitter, loss, rate, seed, for, timeoutMs$/
+    ],
+    [net, 'resume', ['a', 'b'], /^resume\(\) got 2 arguments, but takes 1; write resume\(entity\)$/],
     [net, 'exec', ['a', 'true', { timeout: 5 }], /did you mean `timeoutMs`\?$/],
     [net, 'setLink', ['a', { dealy: '1ms' }], /did you mean `delay`\?$/],
     [host, 'plan', [{ yaml: 'name: x', folder: '/' }], /has no option "folder"; use one of yaml, file$/],

@@ -30,9 +30,9 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     names: ['base', 'ip', 'spec', 'layout', 'networks', 'doors', 'access'],
     records: ['base', 'ip', 'spec', 'admission', 'layout', 'networks'],
     run: ['base', 'spec', 'wires', 'layout', 'routing', 'faults', 'access', 'records'],
-    status: ['base', 'spec', 'admission', 'wires', 'layout', 'doors', 'access', 'records', 'run'],
+    status: ['base', 'spec', 'admission', 'wires', 'layout', 'faults', 'doors', 'access', 'records', 'run'],
     files: ['base', 'spec', 'routing', 'records', 'run', 'status'],
-    plan: ['base', 'spec', 'wires', 'layout', 'access', 'names', 'records', 'run', 'files']
+    plan: ['base', 'spec', 'wires', 'layout', 'faults', 'access', 'names', 'records', 'run', 'files']
   },
   daemon: {
     slices: [],

@@ -17,6 +17,7 @@ const wanted = [
   'drivers/net/{dummy,geneve,ifb,macsec,macvlan,tun,veth,virtio_net,vrf}.*',
   'drivers/net/ethernet/intel/e1000/*',
   'drivers/{block/loop,block/virtio_blk,char/virtio_console,virtio/virtio_pci}.*',
+  'drivers/md/{dm-mod,dm-delay}.*',
   'fs/{9p,erofs,ext4,overlayfs}/*',
   'crypto/{authenc,cbc,cmac,crc32c_generic,ctr,echainiv,gcm,ghash-generic,seqiv}.*'
 ]

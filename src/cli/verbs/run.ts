@@ -18,6 +18,10 @@ import {
   topologySettings,
   yesFlag
 } from '../base/flags.ts'
+import { counted, listFirst } from '#core/base/list-first.ts'
+import { hasFailed } from '#experiment/one-run.ts'
+
+const maxNamed = 5
 
 export const run: Command = defineCommand({
   docs: {
@@ -30,6 +34,7 @@ export const run: Command = defineCommand({
     junit: textFlag('FILE', 'Also write the results of the steps as JUnit XML'),
     keep: switchFlag('Keep the VIOLIN running'),
     force: switchFlag('Replace the folder'),
+    shrink: switchFlag('After a failed run, remove random faults while it still fails'),
     strict: switchFlag('Fail unless all hosts kept up, and no path distorted a link'),
     timeout: durationFlag('Longest time until the VIOLIN runs', '120s'),
     ...topologyFlags,
@@ -39,18 +44,33 @@ export const run: Command = defineCommand({
   aliases: { o: 'output' },
   positional: [textArgument('SCENARIO', 'A scenario file')],
   async func(
-    { output, junit, keep = false, force = false, strict = false, timeout, yes, json, ...flags },
+    {
+      output,
+      junit,
+      keep = false,
+      force = false,
+      strict = false,
+      shrink = false,
+      timeout,
+      yes,
+      json,
+      ...flags
+    },
     path
   ) {
     using interrupted = untilInterrupted()
-    const options = { output, junit, keep, force, timeoutMs: timeout, signal: interrupted.signal }
+    const options = { output, junit, keep, force, shrink, timeoutMs: timeout, signal: interrupted.signal }
     const confirmOutside = outsideQuestion({ dir: this.dir, source: path, yes, json })
     const result = await runScenarioFile(this, path, topologySettings(flags), options, confirmOutside)
-    const { folder, steps, good, faithful } = result
+    const { folder, faithful, shrunk } = result
     if (json === true) printJson(result)
     else if ('runs' in result) printSeries(result)
     else printLine(`${folder}: ${conclusionOf(result)}`)
-    if (good < steps || (strict && faithful !== true)) process.exitCode = 1
+    if (json !== true && shrunk !== undefined)
+      printLine(
+        `${shrunk.file}: ${counted(shrunk.faults, 'fault')}; it failed in ${shrunk.failedRuns} of ${shrunk.runs} further runs`
+      )
+    if (hasFailed(result) || (strict && faithful !== true)) process.exitCode = 1
   }
 })
 
@@ -60,9 +80,11 @@ function printSeries(result: ExperimentResult & SeriesOutcome): void {
     print(table(head, cells))
   }
   for (const text of summaryLegend(result.summary)) printLine(text)
-  printLine(`${result.folder}: ${result.runs} runs, ${conclusionOf(result)}`)
+  printLine(`${result.folder}: ${counted(result.runs, 'run')}, ${conclusionOf(result)}`)
 }
 
-function conclusionOf({ folder, steps, good }: ExperimentResult): string {
-  return `${good} of ${steps} steps succeeded; see ${join(folder, resultNames.page)}`
+function conclusionOf({ folder, steps, good, failures }: ExperimentResult): string {
+  const machines = [...new Set(failures.map(({ machine }) => machine))]
+  const failed = machines.length === 0 ? '' : `, but ${listFirst(machines, maxNamed)} failed`
+  return `${good} of ${steps} steps succeeded${failed}; see ${join(folder, resultNames.page)}`
 }

@@ -22,6 +22,11 @@ export class UsedFiles {
     return [...this.#outside]
   }
 
+  /** The real paths of all files and folders. */
+  get paths(): string[] {
+    return [...this.#paths]
+  }
+
   /** Whether other users cannot read one of the files. */
   get hasPrivate(): boolean {
     return [...this.#paths].some((path) => isPrivate(path, this.folder))

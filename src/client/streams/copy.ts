@@ -70,7 +70,9 @@ async function copyPathIn(service: Service, path: string, target: Remote): Promi
     'd=$1; [ -d "$d" ] && d=$d/$2; ' +
     `t=$(dirname "$d")/${temporaryName()}; ` +
     `trap 'rm -f "$t"; exit 1' HUP PIPE; ` +
-    'cat > "$t" && chmod "$3" "$t" && mv -f "$t" "$d" || { rm -f "$t"; exit 1; }'
+    'cat > "$t" && chmod "$3" "$t" && mv -f "$t" "$d" || { rm -f "$t"; exit 1; }; ' +
+    // The sync of a virtual machine after each command reports no errors, and not every one has it.
+    '[ ! -e /violin/keep ] || sync "$d" "$(dirname "$d")"'
   const mode = (info.mode & 0o7777).toString(8)
   await using file = await open(path)
   await run(

@@ -29,4 +29,6 @@ merge() {
   chmod "$(stat -c %a "$from")" "$to" || :
 }
 
-mkdir -p "$temporary" && tar -C "$temporary" -xf - && merge "$temporary" "${destination%/}"
+mkdir -p "$temporary" && tar -C "$temporary" -xf - && merge "$temporary" "${destination%/}" || exit
+# The sync of a virtual machine after each command reports no errors, and not every one has it.
+[ ! -e /violin/keep ] || sync -f "$destination"

@@ -1,4 +1,5 @@
 /** Adds and removes the partitions and delays of a VIOLIN, and checks that its hosts can enforce them. */
+import { allOthers } from './groups.ts'
 import { ViolinError } from '../base/errors.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { Mac } from '../base/ids.ts'
@@ -8,11 +9,11 @@ import type { Spec, SpecEntity } from '../spec/spec.ts'
 import { conditionsByReceiver, countPairs, machinesOf, maxPathPairs, rulesOf } from './pairs.ts'
 import { pathTables, type UnknownSender } from './tables.ts'
 
-/** A fault replaces one of its kind between the same groups. Throws ViolinError. */
+/** A fault replaces one of its kind between the same groups and with the same port. Throws ViolinError. */
 export function withFault(spec: Spec, fault: PathRule): Spec {
   const keyOf = (rule: PathRule): string => {
     const groups = [rule.from, rule.to].map((group) => machinesOf(spec, group).join())
-    return JSON.stringify([isPartition(rule), rule.oneWay ? groups : [groups.toSorted()]])
+    return JSON.stringify([isPartition(rule), rule.port, rule.oneWay ? groups : [groups.toSorted()]])
   }
   const faults = [...(spec.faults ?? []).filter((one) => keyOf(one) !== keyOf(fault)), fault]
   if (faults.length > maxPathRules)
@@ -31,16 +32,30 @@ export function withFault(spec: Spec, fault: PathRule): Spec {
   return { ...spec, faults }
 }
 
-export function withoutFaults(spec: Spec): Spec {
-  const { faults: _, ...healed } = spec
-  return healed
+export function withoutFaults(spec: Spec, isHealed: (fault: PathRule) => boolean): Spec {
+  const { faults = [], ...healthy } = spec
+  const remaining = faults.filter((fault) => !isHealed(fault))
+  return remaining.length === 0 ? healthy : { ...spec, faults: remaining }
+}
+
+/** Returns a new version of a topology with the faults of the former one. Their groups lose the machines that it removes. */
+export function withFormerFaults(spec: Spec, former: Spec | null): Spec {
+  const known = new Set([...spec.entities, ...spec.lans].map(({ name }) => name))
+  const faults = (former?.faults ?? []).flatMap((fault) => {
+    const [from = [], to = []] = [fault.from, fault.to].map((group) =>
+      group.filter((name) => known.has(name))
+    )
+    return from.length > 0 && to.length > 0 ? { ...fault, from, to } : []
+  })
+  return faults.length === 0 ? spec : { ...spec, faults }
 }
 
 /** Throws ViolinError unless all rules of a VIOLIN can hold. */
 export function assertPathRules(spec: Spec): void {
   if (rulesOf(spec).length === 0) return
   for (const rule of spec.delays ?? []) assertGroups(spec, rule)
-  assertEnforceable(spec)
+  // A fault that would no longer hold has its own remedy.
+  assertEnforceable(withoutFaults(spec, () => true))
 }
 
 /** Returns the machines whose ports enforce some rules. */
@@ -49,25 +64,19 @@ export function receiversOf(spec: Spec, rules: readonly PathRule[]): SpecEntity[
   return spec.entities.filter(({ name }) => receivers.has(name))
 }
 
-/** Number of a `count:`'s machines up to which a message names each. */
-const maxSpeltOut = 8
-
 function assertGroups(spec: Spec, { from, to }: PathRule): void {
   const known = [...spec.entities, ...spec.lans]
   for (const name of [...from, ...to]) {
     if (findByName(known, name) !== undefined) continue
     const names = known.map((one) => one.name)
-    // The record does not say which machines are the copies of one `count:`.
-    const numbered = names.filter((one) => one.startsWith(name) && /^\d+$/.test(one.slice(name.length)))
-    const group = numbered.length > maxSpeltOut ? [...numbered.slice(0, 2), '…', numbered.at(-1)] : numbered
-    const similar = numbered.length > 0 ? group.join(',') : closestMatch(name, names)
+    const similar = closestMatch(name, names)
     const remedy =
       similar === null ? `choose one of ${nearestNames(name, names)}` : `did you mean ${similar}?`
     throw new ViolinError('unknown-entity', `${spec.name} has no machine or vLAN ${name}`, remedy)
   }
   const empty = [from, to].find((group) => machinesOf(spec, group).length === 0)
   if (empty !== undefined)
-    throw new ViolinError('usage', `${empty.join(', ')} has no vHosts`, 'name machines')
+    throw new ViolinError('usage', `${empty.join(', ') || allOthers} has no vHosts`, 'name machines')
   const machines = machinesOf(spec, [...from, ...to])
   if (machines.length === 1)
     throw new ViolinError('usage', `both groups have only ${machines.join()}`, 'name another machine')

@@ -13,6 +13,10 @@ export interface PathConditions {
   readonly delayUs: number
   readonly jitterUs: number
   readonly lossPpm: number
+  /** Absent: unlimited. */
+  readonly rateBps?: number
+  /** Of the random decisions; absent: they differ in each run. */
+  readonly seed?: number
 }
 
 type Layout = Pick<Spec, 'entities' | 'delays' | 'faults'>
@@ -27,6 +31,15 @@ export function machinesOf({ entities }: Layout, group: readonly string[]): stri
   const onLans = group.flatMap((lan) => entitiesOn(entities, lan).filter(({ kind }) => kind === 'host'))
   const machines = [...entities.filter(({ name }) => named.has(name)), ...onLans]
   return [...new Set(machines.map(({ name }) => name))]
+}
+
+/** Returns the vLANs on which a partition must know the port that sent a frame. */
+export function partitionedLans(spec: Layout): Set<string> {
+  const groups = (spec.faults ?? []).flatMap(({ from, to, anyMac }) => (anyMac ? [...from, ...to] : []))
+  const machines = new Set(machinesOf(spec, groups))
+  return new Set(
+    spec.entities.flatMap(({ name, nics }) => (machines.has(name) ? nics.map(({ lan }) => lan) : []))
+  )
 }
 
 /** Returns the rules that apply to the packets between two machines, in either direction. */
@@ -71,15 +84,20 @@ function conditionsOf(rule: PathRule): PathConditions {
     isCut: isPartition(rule),
     delayUs: parseLinkParameter('delay', rule.delay ?? '0') ?? 0,
     jitterUs: parseLinkParameter('jitter', rule.jitter ?? '0') ?? 0,
-    lossPpm: parseLinkParameter('loss', rule.loss ?? '0') ?? 0
+    lossPpm: parseLinkParameter('loss', rule.loss ?? '0') ?? 0,
+    ...(rule.rate !== undefined && { rateBps: parseLinkParameter('rate', rule.rate) as number }),
+    ...(rule.seed !== undefined && { seed: rule.seed })
   }
 }
 
 function sum(one: PathConditions | undefined, other: PathConditions): PathConditions {
   if (one === undefined || other.isCut) return other
   if (one.isCut) return one
+  const rateBps = Math.min(one.rateBps ?? Infinity, other.rateBps ?? Infinity)
   return {
-    isCut: false,
+    ...other,
+    ...one,
+    ...(rateBps < Infinity && { rateBps }),
     delayUs: one.delayUs + other.delayUs,
     jitterUs: one.jitterUs + other.jitterUs,
     lossPpm: Math.round(one.lossPpm + other.lossPpm - (one.lossPpm * other.lossPpm) / 1e6)

@@ -1,4 +1,5 @@
 /** Places a topology, and returns its specification with the changes that lead there. Input and result are plain data. */
+import { withFormerFaults } from '../faults/edits.ts'
 import { withBoundAccess } from '../access/bind.ts'
 import { withBoundDns } from '../names/bind.ts'
 import { ascii, hex } from '../base/derive.ts'
@@ -79,7 +80,10 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
     return withMoveSources(safe, former, runs, (host) => request.gone.has(host))
   }
   const placement = topology.among ? placeWhole(topology.among, hosts, former, placeOn) : placeOn(hosts)
-  const resolved = resolveTopology(wanted, placement, former, request.images, idleVolumes)
+  const resolved = withFormerFaults(
+    resolveTopology(wanted, placement, former, request.images, idleVolumes),
+    former
+  )
   const renewed = withFreshRoots(withFormerPower(resolved, topology, former), wanted, former, runs)
   const carried = withCarriedFiles(renewed, placement.entities, request)
   const loaded = withBoundDns(withBoundAccess(carried, former), former)

@@ -6,7 +6,7 @@ import type { MachineDriver } from '../spec/drivers.ts'
 import { tinyImage } from '../spec/image.ts'
 import { type KernelFeature, kernelFeatures } from '../spec/kernel-features.ts'
 import type { EntityFile, SpecEntity } from '../spec/spec.ts'
-import type { ExperimentStep } from '../spec/experiment.ts'
+import type { ExperimentStep } from './experiment.ts'
 
 /** Characters of a line that are searched. */
 const maxLine = 1_000

@@ -5,7 +5,7 @@
 import { type LanAccess, lanAccessOf, trustedCandidates } from '../access/policy.ts'
 import { entitiesOn } from '../spec/lan-index.ts'
 import { findByName } from '../base/find-by-name.ts'
-import { rulesOf } from '../faults/pairs.ts'
+import { partitionedLans, rulesOf } from '../faults/pairs.ts'
 import { pathTables, type PortPaths } from '../faults/tables.ts'
 import { maxClaimOf } from './claims.ts'
 import type { MachineSpec } from './machine-change.ts'
@@ -133,6 +133,7 @@ export function localPart(
   if (entities.length === 0 && lans.length === 0) return null
   const wires = new Set(spec.lans.flatMap((lan) => (canBeWire(spec, lan) ? lan.name : [])))
   const slowdown = slowdownOf([...membersOf].filter(([lan]) => !wires.has(lan)).map(([, members]) => members))
+  const partitioned = partitionedLans(spec)
   const peers = new Set<HostId>()
   for (const lan of lans)
     for (const peer of trunkPeers(self, lan.hosts, membersOf.get(lan.name) ?? [])) peers.add(peer)
@@ -154,6 +155,7 @@ export function localPart(
         members,
         ports,
         ...(access && { access }),
+        ...(partitioned.has(lan.name) && { isPartitioned: true as const }),
         ...wire
       }
     }),

@@ -3,11 +3,12 @@ import { isName } from '../base/name.ts'
 import { specLimits } from './limits.ts'
 import { linkParameterHint, linkParameters, parseLinkParameter } from './link/parameters.ts'
 import type { Words } from './word-types.ts'
+import { recordFormats } from './record-formats.ts'
 
 /** Maximum number of partitions and delays that are active at once, and of entries in `delays:`. */
 export const maxPathRules = 256
 
-export const pathConditions = ['delay', 'jitter', 'loss'] as const
+export const pathConditions = ['delay', 'jitter', 'loss', 'rate'] as const
 
 /** Without any condition, the rule is a partition. */
 export interface PathRule {
@@ -19,6 +20,14 @@ export interface PathRule {
   readonly delay?: string
   readonly jitter?: string
   readonly loss?: string
+  readonly rate?: string
+  readonly seed?: number
+  /** It applies only to TCP, UDP and SCTP from or to this port. */
+  readonly port?: number
+  /** Milliseconds since 1970; absent: it lasts until it is healed. */
+  readonly endsAt?: number
+  /** All hosts can tell the port that sent a frame, so that a partition also holds for the MACs that machines add. */
+  readonly anyMac?: true
 }
 
 const group = {
@@ -44,7 +53,24 @@ export const faultWords: Words<PathRule> = {
   },
   delay: condition('delay'),
   jitter: condition('jitter'),
-  loss: condition('loss')
+  loss: condition('loss'),
+  rate: { ...condition('rate'), format: recordFormats.services },
+  seed: {
+    type: { kind: 'integer', min: 1, max: 2 ** 32 - 1 },
+    brief: linkParameters.seed.brief,
+    format: recordFormats.services
+  },
+  port: {
+    type: { kind: 'integer', min: 1, max: 65_535 },
+    brief: 'Only TCP, UDP and SCTP from or to this port are affected',
+    format: recordFormats.services
+  },
+  endsAt: {
+    type: { kind: 'integer', min: 0, max: Number.MAX_SAFE_INTEGER },
+    isDerived: true,
+    format: recordFormats.services
+  },
+  anyMac: { type: { kind: 'flag' }, isDerived: true, format: recordFormats.services }
 }
 
 /** A file has no partitions. */
@@ -52,6 +78,23 @@ export const delayWords: Words<PathRule> = { ...faultWords, delay: { ...faultWor
 
 export function isPartition(rule: PathRule): boolean {
   return pathConditions.every((word) => rule[word] === undefined)
+}
+
+/** Completes "release 0.6.0, which"; null: that release can enforce the rules. */
+export function lackOfRules(rules: readonly PathRule[]): string | null {
+  const isNew = ({ port, rate, seed, endsAt }: PathRule): boolean =>
+    (port ?? rate ?? seed ?? endsAt) !== undefined
+  return rules.some(isNew) ? 'has no partitions and delays with a port, a rate, a seed or an end' : null
+}
+
+/** Returns the faults that have not ended by themselves. */
+export function activeRules(faults: readonly PathRule[], nowMs: number): PathRule[] {
+  return faults.filter(({ endsAt = Infinity }) => endsAt > nowMs)
+}
+
+/** Returns when the first of these faults ends by itself; Infinity: none does. */
+export function firstEnd(faults: readonly PathRule[]): number {
+  return Math.min(...faults.map(({ endsAt = Infinity }) => endsAt))
 }
 
 /** Describes a rule in the words of `violin fault`, such as `partition between a,b and c`. */
@@ -62,7 +105,8 @@ export function describePathRule(rule: PathRule): string {
   const from = rule.from.join(',')
   const to = rule.to.join(',')
   const groups = rule.oneWay ? `from ${from} to ${to}` : `between ${from} and ${to}`
-  return `${conditions.join(', ') || 'partition'} ${groups}`
+  const port = rule.port === undefined ? '' : ` on port ${rule.port}`
+  return `${conditions.join(', ') || 'partition'} ${groups}${port}`
 }
 
 /** Describes the rules that only one of two lists has. */

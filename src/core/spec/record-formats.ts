@@ -51,6 +51,6 @@ export const recordFormats = {
   volumes: 32,
   /** Folders of the user that a machine mounts, or that a volume mirrors. */
   binds: 33,
-  /** Health checks, jobs, and the other settings of a service of Compose. */
+  /** Health checks, jobs and the other settings of a service of Compose, `writeback:`, and the seeds, ports, rates and ends of faults. */
   services: 34
 } as const

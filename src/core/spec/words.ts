@@ -199,6 +199,8 @@ export interface EntityWords extends Aliases {
   /** Each as `eth0=10.0.0.1/24`. */
   readonly assigns?: readonly string[]
   readonly waitSeconds?: number
+  /** Absent: `linux` for a service, and otherwise within three seconds. */
+  readonly writeback?: 'linux'
   /** By the names of other machines. */
   readonly dependsOn?: Readonly<Record<string, Condition>>
   /** Only `netns` machines have it. Absent: root is their only user. */
@@ -299,6 +301,13 @@ export const entityWords: Words<EntityWords> = {
     type: { kind: 'seconds', min: 1, max: maxWaitSeconds },
     brief: 'Time that a host waits before it first starts the machine, such as 10s; it begins after `after:`',
     format: recordFormats.delayedStarts
+  },
+  writeback: {
+    type: choice(['linux']),
+    brief:
+      'Unsynced writes of a virtual machine with `keep:` reach its disk after 30 s, as usual in Linux, instead of 3 s',
+    hasDefault: true,
+    format: recordFormats.services
   },
   dependsOn: {
     type: { kind: 'named', of: choice(conditions), max: specLimits.entities },

@@ -1,8 +1,7 @@
 /** The state of the watched program of a machine. */
 
-/** The states into which `violin fault` puts a program. */
-export const programFaults = ['paused', 'killed'] as const
-export type ProgramFault = (typeof programFaults)[number]
+import { type ProgramFault, programFaults } from '../faults/machine-faults.ts'
+
 export const programStates = ['running', 'restarting', 'exited', 'paused', 'killed'] as const
 
 export function isProgramFault(state: ProgramReport['state']): state is ProgramFault {

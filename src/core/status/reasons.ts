@@ -31,6 +31,8 @@ export function failedChangeNotice(version: number): string {
   return `it restarted, because the live change to version ${version} failed`
 }
 
+export const crashNotice = 'its power is cut until `violin fault resume`'
+
 /** Returns why an entity waits; null: for another reason, or not at all. */
 export function waitKind(
   reason: string

@@ -2,6 +2,8 @@
  * Makes the slices of this host match the records. core/run/reconcile.ts decides the steps. This file executes them,
  * one at a time for each VIOLIN, retries failed steps with back-off, and publishes the state.
  */
+import { maxFaultMs } from '#core/faults/kinds.ts'
+import { activeRules, firstEnd } from '#core/spec/path-rules.ts'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { doctorRemedy, errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
@@ -87,6 +89,7 @@ export class Reconciler {
   )
   #retryTimer: NodeJS.Timeout | null = null
   #reportsTimer: NodeJS.Timeout | null = null
+  #faultTimer: NodeJS.Timeout | null = null
   #reportsDueAt = 0
   readonly #specs: SliceSpecs
   #retryInMs: number | null = null
@@ -272,7 +275,8 @@ export class Reconciler {
   close(): void {
     void this.#loop.close()
     this.#publisher.close()
-    for (const timer of [this.#retryTimer, this.#reportsTimer]) if (timer !== null) clearTimeout(timer)
+    for (const timer of [this.#retryTimer, this.#reportsTimer, this.#faultTimer])
+      if (timer !== null) clearTimeout(timer)
   }
 
   /** Adopts a slice that kept running without a daemon. */
@@ -417,12 +421,22 @@ export class Reconciler {
     const { claims, changed, retryInMs } = this.#parts.claims.decide()
     if (changed.length > 0) this.#publisher.publishNow()
     this.#scheduleRetry(retryInMs)
+    this.#scheduleFaultEnd()
     const desired = [...this.#parts.records.view.violins.values()].map((violin) => ({
       violin,
       part: this.#specs.of(violin, claims.get(violin.id) ?? new Map<string, number>())
     }))
     for (const { violin, part } of desired) this.violins.removePending(violin.id, part)
     return this.#readiness.restrict(desired)
+  }
+
+  #scheduleFaultEnd(): void {
+    const { view, now } = this.#parts.records
+    const faults = [...view.violins.values()].flatMap(({ spec }) => activeRules(spec?.faults ?? [], now))
+    const inMs = firstEnd(faults) - now
+    clearTimeout(this.#faultTimer ?? undefined)
+    this.#faultTimer =
+      inMs === Infinity ? null : setTimeout(() => this.reconcile(), Math.min(inMs + 1, maxFaultMs))
   }
 
   #isRecordAwaited(violin: ViolinId): boolean {

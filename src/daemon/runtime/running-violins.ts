@@ -1,7 +1,7 @@
 /** State of the VIOLINs on this host, as their slices report it. Logs the changes. */
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import { faultEvents } from '#core/status/machine-faults.ts'
+import { faultEvents } from '#core/faults/machine-faults.ts'
 import type { LocalPart } from '#core/run/reconcile.ts'
 import { programEvents } from '#core/status/program-events.ts'
 import { refusedMark } from '#core/status/reasons.ts'

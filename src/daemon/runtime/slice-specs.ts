@@ -1,4 +1,5 @@
 /** Generates the configuration of slices from the records. */
+import { activeRules, firstEnd } from '#core/spec/path-rules.ts'
 import { ascii, hex, macOf } from '#core/base/derive.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -16,6 +17,8 @@ interface GeneratedPart {
   readonly hash: string
   readonly claims: ReadonlyMap<string, number>
   readonly part: LocalPart | null
+  /** The next end of a partition or delay. */
+  readonly validUntil: number
 }
 
 export class SliceSpecs {
@@ -45,12 +48,17 @@ export class SliceSpecs {
     const self = this.#self
     if (spec === null) return null
     let cached = this.#parts.get(spec)
-    if (cached?.hash !== violin.hash || !areSameClaims(cached.claims, claims)) {
-      const hash = violin.spec === violin.signedSpec ? violin.hash : effectiveHash(violin.hash, spec)
-      const part = localPart(self, { version, hash }, spec, claims, macs)
+    const { now } = this.#records
+    if (cached?.hash !== violin.hash || !areSameClaims(cached.claims, claims) || now >= cached.validUntil) {
+      const faults = activeRules(spec.faults ?? [], now)
+      const ended = (spec.faults?.length ?? 0) - faults.length
+      const ofRecord = violin.spec === violin.signedSpec ? violin.hash : effectiveHash(violin.hash, spec)
+      const hash = ended === 0 ? ofRecord : `${ofRecord} without ${ended} faults`
+      const part = localPart(self, { version, hash }, ended === 0 ? spec : { ...spec, faults }, claims, macs)
       cached = {
         hash: violin.hash,
         claims,
+        validUntil: firstEnd(faults),
         part: part && { ...part, entities: part.entities.map(withStartScript) }
       }
       this.#parts.set(spec, cached)

@@ -1,6 +1,7 @@
 /**
  * Combines a VIOLIN's record and the statuses of its hosts into the output of `violin show`. All functions are pure.
  */
+import { activeRules, type PathRule } from '#core/spec/path-rules.ts'
 import { withDiagnoses } from '#api/diagnoses.ts'
 import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { grantedHosts } from '#core/records/sharing/shared-state.ts'
@@ -83,7 +84,7 @@ export async function buildShow(
     jetways: (spec?.entities ?? []).flatMap((entity) => showJetway(violin, entity, statuses, nameOf)),
     offers: (spec?.offers ?? []).map(({ lan, to }) => ({ lan, to: nameOf(to) })),
     ...(spec?.delays && { delays: spec.delays }),
-    ...(spec?.faults && { faults: spec.faults }),
+    ...showFaults(spec?.faults ?? []),
     stale: [...statuses]
       .filter(([host, status]) => status === null && goneOf(host) === null)
       .map(([host]) => nameOf(host)),
@@ -434,6 +435,11 @@ function moveWarnings(
     const why = report.reason === '' ? '' : `: ${report.reason}`
     return [`moves to ${nameOf(host)}, where it is ${report.state}${why}`]
   })
+}
+
+function showFaults(rules: readonly PathRule[]): Pick<Show, 'faults'> {
+  const faults = activeRules(rules, Date.now())
+  return faults.length === 0 ? {} : { faults }
 }
 
 function showEntity(

@@ -21,6 +21,7 @@ import { show, wait } from './lookup.ts'
 import { healMachines, machineFault } from './machine-faults.ts'
 import { capture, session } from './open-session.ts'
 import { OrderedStarts } from './ordered-starts.ts'
+import { FaultEnds } from './fault-ends.ts'
 import { PathFaults } from './path-faults.ts'
 import { Sessions } from './sessions.ts'
 import { Topologies } from './topologies.ts'
@@ -69,6 +70,7 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
   const self = host.identity.id
   const changes = new ViolinEditor(needs)
   cleanup.adopt(new OrderedStarts({ self, records, statuses, changes, eventLog }), (one) => one.close())
+  cleanup.adopt(new FaultEnds({ self, records, changes, eventLog }), (one) => one.close())
   const dryRuns = new DryRuns({ ...needs, server: new DryRunServer(needs) })
   const volumes = new Volumes({ ...needs, self })
   const topologies = new Topologies({ ...needs, dryRuns, volumes, roundTrips: new RoundTrips(mesh) }, changes)
@@ -77,7 +79,7 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
   const jetways = new Jetways({ changes, statuses, peers })
   const sessions = new Sessions(needs, () => settings.limits)
   const sessionParts = { host, records, peers, violins, statuses, sessions }
-  const pathFaults = new PathFaults({ changes, statuses, peers })
+  const pathFaults = new PathFaults({ changes, statuses, peers, records, violins })
   const api: Editing['api'] = {
     choosePorts: ({ name, ports }) => topologies.choosePorts(name, ports),
     plan: ({ topology, update }) => topologies.plan(topology, update),
@@ -97,7 +99,8 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
     removeNic: (request) => entityChanges.changeNics(request, request.nic),
     link: (request) => entityChanges.link(request),
     pathFault: (request) => pathFaults.add(request),
-    heal: (request) => pathFaults.heal(request, (violin) => healMachines(sessionParts, violin)),
+    heal: (request) =>
+      pathFaults.heal(request, (violin, isHealed) => healMachines(sessionParts, violin, isHealed)),
     machineFault: (request) => machineFault(sessionParts, request),
     jetway: ({ violin, jetway, open, timeoutMs }) => jetways.set(violin, jetway, open, timeoutMs),
     session: (request) =>

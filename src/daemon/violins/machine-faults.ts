@@ -1,43 +1,80 @@
-/** Pauses, kills and resumes programs and steps clocks, by a session with the slice that runs the machine. */
+/** Begins and ends the faults of single machines, by a session with the slice that runs each. */
 import type { Service } from '#api/contract.ts'
 import type { Request } from '#api/methods.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { parseJson } from '#core/base/json.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { healingOf, type MachineFault, type MachineFaults } from '#core/status/machine-faults.ts'
+import { expandGroups } from '#core/faults/groups.ts'
+import type { Spec } from '#core/spec/spec.ts'
+import {
+  assertMachineAllows,
+  faultActions,
+  type MachineFault,
+  machineFaultId,
+  type MachineFaults,
+  singleFaults
+} from '#core/faults/machine-faults.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { type ProgramResult, readResult } from '#process/sessions/program-result.ts'
 import { machineFaults } from '#slice/status.ts'
 import { entityState } from '../status/show.ts'
-import { sessionHost, type SessionParts } from './open-session.ts'
+import { entityNamed, sessionHost, type SessionParts } from './open-session.ts'
 
 /** Longer than the time that the slice gives the machine. */
 const faultTimeoutMs = 30_000
 
+/** Throws the first ViolinError after all hosts have answered; the other machines then have the fault. */
 export async function machineFault(
   parts: SessionParts,
-  { violin: name, entity, ...fault }: Request<'machineFault'>
+  { violin: name, entity: group, ...fault }: Request<'machineFault'>
 ): ReturnType<Service['machineFault']> {
-  if ((fault.action === 'clock') !== (fault.offsetS !== undefined))
-    throw new ViolinError(
-      'usage',
-      'only the action `clock` has `offsetS`, and needs it',
-      'correct the request'
-    )
+  assertComplete(fault)
   const violin = parts.violins.assertRole(parts.violins.find(name), 'operator')
-  return { faults: await sendFault(parts, violin, await sessionHost(parts, violin, entity), entity, fault) }
+  const [names = []] = expandGroups(violin.spec as Spec, [[group].flat()])
+  if (names.length === 0)
+    throw new ViolinError('usage', `${violin.name} has no other vHosts`, 'name machines')
+  for (const one of names) assertMachineAllows(entityNamed(violin, one), fault)
+  // With this done first, the requests leave together.
+  const places = await Promise.all(
+    names.map(async (one) => [one, await sessionHost(parts, violin, one)] as const)
+  )
+  const requests = places.map(async ([one, host]) => ({
+    name: one,
+    faults: await sendFault(parts, violin, host, one, fault)
+  }))
+  await Promise.allSettled(requests)
+  const machines = await Promise.all(requests)
+  return { faults: machines[0]?.faults ?? {}, machines }
+}
+
+function assertComplete({ action, offsetS, disk, forMs }: MachineFault): void {
+  const mistakes = {
+    'only the action `clock` has `offsetS`, and needs it': (action === 'clock') !== (offsetS !== undefined),
+    'only the action `disk` has `disk`': action !== 'disk' && disk !== undefined,
+    'only a slow disk has `delayMs`, and needs it': (disk?.mode === 'slow') !== (disk?.delayMs !== undefined),
+    '`resume` has no `forMs`': action === 'resume' && forMs !== undefined
+  }
+  for (const [message, isMade] of Object.entries(mistakes))
+    if (isMade) throw new ViolinError('usage', message, 'correct the request')
 }
 
 /**
- * Resumes all programs of a VIOLIN, and resets all its clocks. Returns the names of the hosts that did not answer. Throws
- * ViolinError if a fault remains on a host that did, after it has tried all others.
+ * Ends the faults of all machines that `isHealed`. Returns the names of the hosts that did not answer. Throws ViolinError if a
+ * fault remains on a host that did, after it has tried all others.
  */
-export async function healMachines(parts: SessionParts, violin: ViolinView): Promise<string[]> {
+export async function healMachines(
+  parts: SessionParts,
+  violin: ViolinView,
+  isHealed: (id: string) => boolean = () => true
+): Promise<string[]> {
   parts.violins.assertRole(violin, 'operator')
   const statuses = await parts.violins.statusesOf(violin)
-  const machines = (violin.spec?.entities ?? []).filter(isMachine)
+  const machines = (violin.spec?.entities ?? []).filter(
+    (entity) =>
+      isMachine(entity) && faultActions.some((action) => isHealed(machineFaultId(action, entity.name)))
+  )
   const states = machines.map((machine) => entityState(violin, machine, statuses))
   const silent = new Set(states.flatMap(({ state, host }) => (state === 'unreachable' ? (host ?? []) : [])))
   const failures: unknown[] = []
@@ -48,10 +85,13 @@ export async function healMachines(parts: SessionParts, violin: ViolinView): Pro
       // The end of a machine has ended its faults.
       else if (code !== 'not-running-here') failures.push(error)
     })
+  const reports = [...statuses].flatMap(([host, status]) =>
+    (status?.entities ?? []).map((report) => ({ host, report }))
+  )
   await Promise.all(
-    Array.from(statuses, async ([host, status]) => {
-      for (const { name, faults } of status?.entities ?? [])
-        for (const fault of healingOf(faults)) if (!silent.has(host)) await heal(host, name, fault)
+    reports.map(async ({ host, report: { name, faults } }) => {
+      for (const { id, healing } of singleFaults(name, faults))
+        if (isHealed(id) && !silent.has(host)) await heal(host, name, healing)
     })
   )
   if (failures.length > 0) throw failures[0]

@@ -5,6 +5,13 @@ import type { HostId } from '#core/base/ids.ts'
 import { receiversOf, withFault, withoutFaults } from '#core/faults/edits.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import type { Request } from '#api/methods.ts'
+import { isRuleId, ruleId } from '#core/faults/active.ts'
+import { expandGroups } from '#core/faults/groups.ts'
+import { isPartition, lackOfRules, type PathRule } from '#core/spec/path-rules.ts'
+import type { Records } from '../records/records.ts'
+import type { Violins } from '../status/violins.ts'
+import { findPreviousRelease } from './renew-slices.ts'
 import type { Peers } from '../peers/peers.ts'
 import { hostsWithout } from '../status/applied-version.ts'
 import { formatSeconds } from '../status/state-waiter.ts'
@@ -15,6 +22,8 @@ interface Parts {
   readonly changes: ViolinEditor
   readonly statuses: Statuses
   readonly peers: Peers
+  readonly records: Records
+  readonly violins: Violins
 }
 
 export class PathFaults {
@@ -27,26 +36,39 @@ export class PathFaults {
   /** Throws ViolinError. */
   async add({
     violin: name,
-    fault,
+    fault: given,
+    forMs,
     timeoutMs
-  }: Parameters<Service['pathFault']>[0]): ReturnType<Service['pathFault']> {
-    const violin = await this.#parts.changes.change(name, (spec) => withFault(spec, fault), 'operator')
-    const receivers = receiversOf(violin.spec as Spec, [fault])
-    await this.#waitUntilApplied(violin, receivers, timeoutMs)
-    return { version: violin.version }
+  }: Request<'pathFault'>): ReturnType<Service['pathFault']> {
+    const { changes, records } = this.#parts
+    const edit = async (spec: Spec, current: ViolinView): Promise<Spec> => {
+      const [from = [], to = []] = expandGroups(spec, [given.from, given.to])
+      const rule = { ...given, from, to, ...(forMs !== undefined && { endsAt: records.now + forMs }) }
+      const lacks = lackOfRules([rule])
+      const lack = await findPreviousRelease(this.#parts, current, current.holders, lacks ?? '')
+      if (lack !== null && lacks !== null) throw new ViolinError('refused', lack.detail, lack.remedy)
+      const anyMac = lack === null && isPartition(rule) && spec.admit === undefined
+      return withFault(spec, { ...rule, ...(anyMac && { anyMac }) })
+    }
+    const violin = await changes.change(name, edit, 'operator')
+    const fault = violin.spec?.faults?.at(-1) as PathRule
+    await this.#waitUntilApplied(violin, receiversOf(violin.spec as Spec, [fault]), timeoutMs)
+    return { version: violin.version, fault }
   }
 
-  /** Removes all partitions and delays, while `healMachines` ends the other faults. Throws ViolinError. */
+  /** Removes partitions and delays, while `healMachines` ends the other faults. Throws ViolinError. */
   async heal(
-    { violin: name, timeoutMs }: Parameters<Service['heal']>[0],
-    healMachines: (violin: ViolinView) => Promise<string[]>
+    { violin: name, ids, timeoutMs }: Request<'heal'>,
+    healMachines: (violin: ViolinView, isHealed: (id: string) => boolean) => Promise<string[]>
   ): ReturnType<Service['heal']> {
-    const violin = await this.#parts.changes.change(name, withoutFaults, 'operator')
+    const isHealed = (id: string): boolean => ids?.includes(id) ?? true
+    const edit = (spec: Spec): Spec => withoutFaults(spec, (fault) => isHealed(ruleId(fault)))
+    const violin = await this.#parts.changes.change(name, edit, 'operator')
     // A host may have missed an earlier `heal`, after which the record no longer says who had faults.
     const machines = (violin.spec as Spec).entities.filter(({ by }) => by === undefined)
     const [, silent] = await Promise.all([
-      this.#waitUntilApplied(violin, machines, timeoutMs),
-      healMachines(violin)
+      this.#waitUntilApplied(violin, ids?.some(isRuleId) === false ? [] : machines, timeoutMs),
+      healMachines(violin, isHealed)
     ])
     if (silent.length === 0) return { version: violin.version }
     throw new ViolinError(

@@ -31,7 +31,7 @@ import { separatedFolders } from '#core/run/shared-folders.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import { hostAddressOf, hostInterfaceOf } from '#core/spec/host-interface.ts'
 import type { Spec, SpecEntity, Topology, TopologyEntity } from '#core/spec/spec.ts'
-import { assertPathRules } from '#core/faults/edits.ts'
+import { assertPathRules, assertRulesSurvive } from '#core/faults/edits.ts'
 import type { Plan } from '#api/results.ts'
 import { checkFile } from '#slice/machines/virtual/archive.ts'
 import { hostAboveLoadedBytes, maxHostLoadedBytes } from '#core/files/file-index.ts'
@@ -282,6 +282,7 @@ export class Planner {
     checkFiles(loaded)
     this.#assertLoadable(loaded)
     assertPathRules(spec)
+    if (existing?.spec != null && spec.faults !== undefined) assertRulesSurvive(existing.spec, spec)
     await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
   }
 

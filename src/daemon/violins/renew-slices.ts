@@ -12,6 +12,8 @@ import type { Spec } from '#core/spec/spec.ts'
 import { lackOfPreviousRelease } from '#core/spec/new-features.ts'
 import type { SliceRenewals } from '../files/slice-renewals.ts'
 import type { Images } from '../images/images.ts'
+import { upgradeProblem } from '../peers/older-host.ts'
+import type { Records } from '../records/records.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Status } from '../status/create.ts'
 import type { HostStatus } from '../status/statuses.ts'
@@ -30,6 +32,19 @@ export async function hostsToRenew(
 ): Promise<HostId[]> {
   const statuses = await violins.statusesOf(violin)
   return [...statuses].flatMap(([host, status]) => (status?.needsRenewal === true ? host : []))
+}
+
+/** Describes one of these hosts, or a slice of the VIOLIN, that runs the previous release; null: none does. */
+export async function findPreviousRelease(
+  parts: Pick<RenewalParts, 'violins' | 'peers'> & { readonly records: Records },
+  violin: ViolinView | null,
+  hosts: Iterable<HostId>,
+  lacks: string
+): Promise<Diagnosis | null> {
+  const [problem] = [...hosts].flatMap((host) => upgradeProblem(parts.records, host, lacks) ?? [])
+  if (problem !== undefined || violin === null) return problem ?? null
+  const [host] = await hostsToRenew(parts, violin)
+  return host === undefined ? null : renewalNeeded(violin.name, parts.peers.nameOf(host), lacks)
 }
 
 /** Describes a slice of the previous release that would get a machine with new settings, or whose image has layers; null: there is none. */

@@ -1,4 +1,7 @@
 /** Plans and applies topologies, and deletes their VIOLINs. Stores the parts of a topology that no record has. */
+import { rulesOf } from '#core/faults/pairs.ts'
+import { ruleId } from '#core/faults/active.ts'
+import { describePathRule, lackOfRules } from '#core/spec/path-rules.ts'
 import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Service } from '#api/contract.ts'
@@ -9,7 +12,7 @@ import type { WantedPort } from '#core/doors/port-choice.ts'
 import { withoutFormerHosts } from '#core/files/carried-files.ts'
 import type { Update } from '#core/layout/inherited.ts'
 import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
-import type { ViolinView } from '#core/records/view.ts'
+import { hostsNamedIn, type ViolinView } from '#core/records/view.ts'
 import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
 import { replacesAll, startedBy } from '#core/plan/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
@@ -39,6 +42,7 @@ import { type Planned, Planner, type PlannerParts } from './planner.ts'
 import {
   describeRenewal,
   findOutdatedSlice,
+  findPreviousRelease,
   hostsToRenew,
   type RenewalParts,
   renewSlices
@@ -47,6 +51,7 @@ import { draftVersion } from './version-draft.ts'
 import { type BindGrant, noGrant } from '#core/files/bind-grants.ts'
 import type { Binds } from '../files/binds.ts'
 import { withFormerPower, withUntouched } from '#core/plan/untouched.ts'
+import { diagnoseFaults, type MachineFaults } from '#core/faults/machine-faults.ts'
 
 /**
  * Maximum number of other members that keep the deletion of a VIOLIN when its owner leaves the mesh. They pass the
@@ -209,7 +214,11 @@ export class Topologies {
           : 'it gets this version when it is reachable again'
       yield { kind: 'warning', text: `${name} ${why}: ${later}` }
     }
-    const ignored = new Map([...away, ...planned.untouched.map((name) => [name, 'untouched'] as const)])
+    const faulty = await this.#faultyIn(violin, planned)
+    for (const text of describeRemainingFaults(violin, faulty)) yield { kind: 'warning', text }
+    const crashed = faulty.flatMap(({ name, faults }) => (faults.isCrashed ? name : []))
+    const ignored = new Map(away)
+    for (const name of [...planned.untouched, ...crashed]) ignored.set(name, 'untouched')
     const goal = {
       kind: 'all',
       away: ignored,
@@ -235,6 +244,20 @@ export class Topologies {
     }
   }
 
+  /** Returns the machines whose faults stay. A machine that the change restarts loses them. */
+  async #faultyIn(
+    violin: ViolinView,
+    { existing, changes }: Planned
+  ): Promise<{ name: string; faults: MachineFaults }[]> {
+    if (existing === null) return []
+    const statuses = await this.#parts.violins.statusesOf(existing)
+    const restarting = startedBy(changes)
+    return (violin.spec?.entities ?? []).flatMap((entity) => {
+      const { faults } = entityState(existing, entity, statuses)
+      return faults !== undefined && !restarting.has(entity.name) ? { name: entity.name, faults } : []
+    })
+  }
+
   /** Renews the slices of the previous release before a change starts machines, which may need this release. */
   async *#renewBeforeChange(
     opened: OpenedTopology,
@@ -258,7 +281,11 @@ export class Topologies {
     statuses: StatusMap,
     renews: boolean
   ): Promise<Diagnosis | null> {
-    const lack = renews ? null : await findOutdatedSlice(this.#parts, spec, statuses)
+    const lacks = lackOfRules(rulesOf(spec))
+    const hosts = [...hostsNamedIn(spec), ...(existing?.holders ?? [])]
+    const ofRules =
+      lacks === null ? null : await findPreviousRelease(this.#parts, renews ? null : existing, hosts, lacks)
+    const lack = ofRules ?? (renews ? null : await findOutdatedSlice(this.#parts, spec, statuses))
     return lack ?? (existing && findCarryProblem(this.#parts, existing, spec, statuses, renews))
   }
 
@@ -421,4 +448,18 @@ function outcomeOf({ existing, spec }: Planned, signed: ViolinView): string {
   if (differsIn('generation')) return 'is unchanged; failed machines are retried'
   if (differsIn('starts')) return 'is unchanged; ended services start again'
   return signed === existing ? 'is unchanged' : 'is changed'
+}
+
+function describeRemainingFaults(
+  { name, spec }: ViolinView,
+  machines: readonly { readonly name: string; readonly faults: MachineFaults }[]
+): string[] {
+  return [
+    ...(spec?.faults ?? []).map(
+      (rule) => `${describePathRule(rule)}: violin fault heal ${name} ${ruleId(rule)}`
+    ),
+    ...machines
+      .flatMap((one) => diagnoseFaults(name, one))
+      .map(({ detail, remedy }) => `${detail}: ${remedy}`)
+  ]
 }

@@ -4,7 +4,7 @@ import { etherType, ipHeaderAt } from '../ethernet.ts'
 const minIp4Bytes = 20
 const ip6Bytes = 40
 /** Protocols whose header starts with two ports: TCP, UDP, DCCP, SCTP and UDP-Lite. */
-const protocolsWithPorts: ReadonlySet<number> = new Set([6, 17, 33, 132, 136])
+export const protocolsWithPorts: ReadonlySet<number> = new Set([6, 17, 33, 132, 136])
 
 /**
  * Returns a hash of the flow of the Ethernet frame at `frame`: of its IP addresses, protocol and ports. All frames of

@@ -21,7 +21,7 @@ import { holdTimeoutMs } from '#core/files/kept-files.ts'
 import { copyTree } from '#process/copy/rounds.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
-import type { EntityEntry, MachineRun } from '../entity-state.ts'
+import { assertDiskWorks, type EntityEntry, type MachineRun } from '../entity-state.ts'
 import type { Layer } from '../machines/contract.ts'
 import type { Hold } from '../machines/hold.ts'
 import { encodeHeader } from './archive.ts'
@@ -192,6 +192,7 @@ export class OutgoingCopies {
     const { hold } = this.#options
     cancel.signal.throwIfAborted()
     if (entry.run !== run || entry.state !== 'running') throw notRunning(request)
+    assertDiskWorks(entry)
     // The machine that this move starts will have newer files.
     if (run.freeze?.movesTo !== undefined && run.freeze.movesTo !== request.movesTo)
       throw request.movesTo === undefined

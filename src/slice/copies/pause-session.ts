@@ -5,7 +5,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { encodeSessionFrame, freezeLeaseMs, sessionFrameType } from '#core/base/session.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
-import type { EntityEntry, MachineRun } from '../entity-state.ts'
+import { assertDiskWorks, type EntityEntry, type MachineRun } from '../entity-state.ts'
 import type { Hold } from '../machines/hold.ts'
 
 /** Returns the function that serves the session of a `PauseRequest`. `entries` returns its machines in this slice. */
@@ -21,6 +21,7 @@ export function pauseSession(entries: () => EntityEntry[], hold: Hold): (stream:
 async function pause(entries: () => EntityEntry[], hold: Hold, stream: Duplex): Promise<void> {
   const runs = (): MachineRun[] => entries().flatMap(({ run }) => run ?? [])
   const isChanging = (entry: EntityEntry): boolean => entry.isReconciling || hold.includes(entry)
+  for (const entry of entries()) assertDiskWorks(entry)
   if (entries().some(isChanging)) throw changingError()
   await hold.whilePaused(
     (run) => runs().includes(run),

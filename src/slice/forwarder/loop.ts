@@ -18,7 +18,7 @@ import { unreachable } from '#core/base/ids.ts'
 import { type EndDelays, noDelays } from '#core/wires/delays.ts'
 import { type ControlItem, controlType } from '#frame/trunk/control.ts'
 import { dropReason } from '#frame/drops.ts'
-import { isGroup, macHigh } from '#frame/ethernet.ts'
+import { ethernetHeaderBytes, isGroup, macHigh } from '#frame/ethernet.ts'
 import { audience, audienceOf, maxFloodedNics } from '#frame/listeners.ts'
 import { isPing } from '#frame/ping.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
@@ -455,6 +455,13 @@ export class ForwarderLoop implements DescriptorWatcher {
     if (entry.captures.lan.length > 0) this.#captures.copy(entry.captures.lan, 'outbound', at, length)
     if (lan.filter?.fromPort(entry, at, length, this.#now) === false)
       return entry.drops.add(dropReason['forged-source'])
+    if (lan.senderTags?.needsTag(at, macOfPort(entry)) === true)
+      for (const tagged of lan.senderTags.tagged(at, length, macOfPort(entry)))
+        this.#switch(lan, entry, tagged.at, tagged.length)
+    else this.#switch(lan, entry, at, length)
+  }
+
+  #switch(lan: Lan, entry: PortEntry, at: number, length: number): void {
     if (this.#probes.isActive) this.#buffers.drops.takeLatest()
     const count = lan.fabric.fromPort(this.#buffers.memory.bytes, at, entry.index, this.#now)
     if (this.#probes.isActive) this.#seeDecision(entry.lan, lan, count, at, length)
@@ -523,7 +530,7 @@ export class ForwarderLoop implements DescriptorWatcher {
         const trunk = this.#trunks.byIndex(~location)
         this.#trunks.sendFrame(trunk, targetTags[i] as number, at, length, source, lan.threads)
       } else if (isForPings) this.#pings.receive(lan, location, at)
-      else if (!isFlooded) this.#ports.send(location, at, length, this.#now, lan.filter)
+      else if (!isFlooded) this.#toPort(lan, location, at, length)
     }
     if (lan.fabric.toSites) this.#replication.send(lan, at, length, source)
     if (lan.busyReports === null) return
@@ -538,8 +545,13 @@ export class ForwarderLoop implements DescriptorWatcher {
     const floodsAll = isHub || (lan.owners?.size ?? ports.length) <= maxFloodedNics
     const receivers = floodsAll ? audience.all : audienceOf(this.#buffers.memory.view, at, length)
     for (const port of ports)
-      if (port !== source && this.#ports.isListener(port, receivers))
-        this.#ports.send(port, at, length, this.#now, lan.filter)
+      if (port !== source && this.#ports.isListener(port, receivers)) this.#toPort(lan, port, at, length)
+  }
+
+  #toPort({ filter, senderTags }: Lan, port: number, at: number, length: number): void {
+    if (senderTags?.hasTag(at, length) !== true) return this.#ports.send(port, at, length, this.#now, filter)
+    const frame = senderTags.remove(at, length)
+    this.#ports.send(port, frame, length - ethernetHeaderBytes, this.#now, filter, at + 6)
   }
 }
 
@@ -552,4 +564,8 @@ function seeded(seed: number): () => number {
     mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32
   }
+}
+
+function macOfPort({ macHigh: high, macLow: low }: PortEntry): number {
+  return high * 2 ** 32 + low
 }

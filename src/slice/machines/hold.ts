@@ -14,7 +14,7 @@ import type { LinkSettings } from '#core/spec/link.ts'
 import { renameDurably } from '#process/durable.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import type { HoldStep, SliceEntity } from '../contract.ts'
-import { type EntityEntry, isAlive, type MachineRun } from '../entity-state.ts'
+import { assertDiskWorks, type EntityEntry, isAlive, type MachineRun } from '../entity-state.ts'
 
 /** Longest time before an answer. The daemon repeats a step that takes longer. */
 const answerWithinMs = 2_000
@@ -89,7 +89,8 @@ export class Hold {
       const { run, state } = entry
       // A machine that loads its memory starts paused.
       const isActive = isAlive(entry) || (state === 'booting' && run?.isRestored === false)
-      return run !== null && isActive && !this.isPaused(run) && isChosen(run) ? [{ entry, run }] : []
+      const canPause = run !== null && isActive && !this.isPaused(run) && run.diskFault === undefined
+      return canPause && isChosen(run) ? [{ entry, run }] : []
     })
     const runs = chosen.map(({ run }) => run)
     const { promise: ended, resolve } = Promise.withResolvers<void>()
@@ -169,6 +170,7 @@ export class Hold {
       const { name, run, desired, state, isReconciling } = entry
       const spec = run?.spec ?? desired
       if (spec === null || !hasState(spec)) continue
+      assertDiskWorks(entry)
       const isLoaded = run !== null && this.#paused.has(run) && this.measurementOf(run) === null
       if (run === null || state !== 'running' || isReconciling || isLoaded)
         throw new ViolinError('refused', `${name} is changing`, 'wait for it: violin wait')

@@ -2,9 +2,11 @@
 # shellcheck shell=dash
 : "${machine:?}" "${data:?}"
 
-# attach_disk NUMBER MOUNT mounts the disk of a volume in a virtual machine. The first two disks of QEMU are the root and the image.
+# attach_disk NUMBER MOUNT [MAPPING] mounts the disk of a volume in a virtual machine. The first two disks of QEMU are the root and the
+# image. `violin fault disk` changes the MAPPING.
 attach_disk() {
-  local number="$1" mount="$2" device=/run/violin/volume
+  local number="$1" mount="$2" device=/run/violin/volume commit=1
+  [ ! -e /violin/linux-writeback ] || commit=5
   mkdir -p "$mount"
   if grep -q hostfs /proc/filesystems; then
     mount -t hostfs -o /volumes none "$mount"
@@ -16,8 +18,9 @@ attach_disk() {
     # shellcheck disable=SC2046 # Splits the two numbers of the device.
     mknod $device b $(awk -v wanted=$((number + 3)) '$4 ~ /^vd/ && ++count == wanted { print $1, $2 }' /proc/partitions)
   fi
+  [ -z "${3-}" ] || [ ! -e /violin/map-disk ] || /violin/map-disk "$3" create $device || :
   # With `noinit_itable`, the kernel writes nothing while the machine is frozen.
-  mount -t ext4 -o commit=1,errors=remount-ro,noinit_itable $device "$mount"
+  mount -t ext4 -o commit=$commit,errors=remount-ro,noinit_itable $device "$mount"
   rm $device
 }
 

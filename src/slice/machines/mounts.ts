@@ -75,9 +75,13 @@ export function mountCommands(entity: SpecEntity, user: string): string[] {
     ...asides.map(({ aside }) => aside)
   ]
   return [
+    // A mirror would take the files that a faulty disk has lost for deleted ones.
     ...all
       .filter(({ format }) => format === 'disk')
-      .map((one, number) => `attach_disk ${number} ${mountOf(one)}`),
+      .map(
+        (one, number) =>
+          `attach_disk ${number} ${mountOf(one)}${one.mirror === undefined ? ` violin-${number}` : ''}`
+      ),
     ...volumes.flatMap((one) =>
       one.mirror === undefined ? fillCommands(entity, one, mountOf(one), files) : []
     ),

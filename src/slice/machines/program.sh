@@ -45,17 +45,25 @@ program_mark() {
   echo $((violin_limit - 1))
 }
 
-# Prints the ids of the program and its descendants, except for those in one of the states $1 of proc(5).
+# Prints the ids of the program and its descendants, except for those in one of the states $1 of proc(5). Children come before
+# their parents. With $2, it omits the processes below a parent that it prints.
 list_processes() {
   marked=$("$violin_tools/grep" -ls "^Max file locks  *$(program_mark) " /proc/[0-9]*/limits | "$violin_tools/tr" -d '\n')
   # shellcheck disable=SC2016 # A program of awk.
-  "$violin_tools/cat" /proc/[0-9]*/stat 2>/dev/null | "$violin_tools/awk" -v roots="$marked/$id/" -v skipped="$1" '
+  "$violin_tools/cat" /proc/[0-9]*/stat 2>/dev/null | "$violin_tools/awk" -v roots="$marked/$id/" -v skipped="$1" -v only_top="${2-}" '
     { pid = $1; sub(/.*\) /, ""); state[pid] = $1; parent[pid] = $2 }
     END {
       for (pid in parent) {
         for (up = pid; (up in parent) && !index(roots, "/" up "/");) up = parent[up]
-        if ((up in parent) && !index(skipped, state[pid])) print pid
+        if ((up in parent) && !index(skipped, state[pid])) found[pid] = 1
       }
+      for (pid in found) {
+        depth = 0
+        for (up = parent[pid]; up in parent; up = parent[up]) depth += (up in found)
+        if (depth == 0 || !only_top) at_depth[depth] = at_depth[depth] " " pid
+        if (depth > deepest) deepest = depth
+      }
+      for (depth = deepest + 0; depth >= 0; depth--) if (depth in at_depth) print at_depth[depth]
     }'
 }
 
@@ -85,8 +93,15 @@ try_pause() {
     [ "$state" = paused ] || [ "$state" = killed ]
     return
   fi
+  # A parent stops before its children and continues after them, so that no shell takes the pause for job control. A process
+  # that waits in the kernel stops before its next instruction.
+  while running=$(list_processes TtDZX top) && [ -n "$running" ]; do
+    # shellcheck disable=SC2086 # Splits the ids.
+    kill -s STOP $running 2>/dev/null
+    read_clock
+    [ "$violin_now" -le "$end" ] || return
+  done
   signal_all STOP
-  # A process that waits in the kernel stops before its next instruction.
   [ -z "$(list_processes TtDZX)" ] && [ -e "/proc/$id/exe" ] && report paused
 }
 

@@ -1,11 +1,6 @@
 /** Reads and checks a scenario file: the topology of an experiment and its steps. */
 import * as z from 'zod'
-import {
-  type StepAction,
-  findCycle,
-  type ExperimentStep,
-  type StartCondition
-} from '#core/spec/experiment.ts'
+import { type StepAction, type ExperimentStep, type StartCondition } from '#core/run/experiment.ts'
 import { conditionWords } from '#core/spec/link/conditions.ts'
 import { parseDurationMs } from '#core/base/duration.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -14,7 +9,7 @@ import { isName } from '#core/base/name.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { ReadFile } from '../local-files.ts'
 import type { Copies } from '../delays.ts'
-import { readClockOffset, readDelay, readGroups } from './fault-steps.ts'
+import { checkMachines, faultKeys, isFaultKind, readFault, readNames } from './fault-steps.ts'
 import { matrixWords } from './matrix.ts'
 import { withLinkSeeds } from './link-seeds.ts'
 import { issueError, mainIssue, unknownKeyError, valueAt } from '../yaml/issues.ts'
@@ -24,10 +19,18 @@ import { booleanScalar, integerBetween } from '../scalars.ts'
 import { linkWords } from '../schema.ts'
 import { type Path, Source } from '../yaml/source.ts'
 import { replaceReferences } from '../variables.ts'
+import { fnv1a } from '#core/base/derive.ts'
+import { drawRounds, randomKinds } from '#core/faults/random-schedule.ts'
+import { soleName } from '#core/faults/groups.ts'
+import { withLinuxWriteback } from '#core/faults/writeback.ts'
+import { type Drawn, stepsOf } from './random-steps.ts'
+import { checkOrder } from './step-order.ts'
 
 const manual = 'docs/reference/experiments.md'
 /** Maximum number of steps. */
 const maxSteps = 1_000
+/** Each fault of a `random:` step becomes two steps. */
+const maxRounds = 400
 const defaultTimeoutMs = 300_000
 /** Intervals of the samples of a queue. Each sample asks all hosts of the VIOLIN. */
 const defaultEveryMs = 100
@@ -41,10 +44,12 @@ const time = z
   .refine((word) => parseTime(word) !== null, 'is not a duration: write 500ms, 10s or 2m')
   .optional()
 
+const names = z.union([text, z.array(text).min(1).max(maxSteps)]).optional()
+
 const step = z.strictObject({
   name: text.optional(),
   at: time,
-  after: text.optional(),
+  after: names,
   wait: time,
   timeout: time,
   exec: text.optional(),
@@ -62,15 +67,26 @@ const step = z.strictObject({
   delay: z.unknown().optional(),
   'one-way': booleanScalar.optional(),
   by: text.optional(),
-  heal: booleanScalar.optional(),
-  pause: text.optional(),
-  kill: text.optional(),
-  resume: text.optional(),
-  clock: text.optional(),
+  port: text.optional(),
+  jitter: text.optional(),
+  loss: text.optional(),
+  rate: text.optional(),
+  seed: text.optional(),
+  mode: text.optional(),
+  heal: z.union([booleanScalar, text, z.array(text).max(maxSteps)]).optional(),
+  disk: names,
+  pause: names,
+  kill: names,
+  crash: names,
+  resume: names,
+  clock: names,
+  random: z.array(z.enum(randomKinds)).min(1).optional(),
+  among: names,
   migrate: text.optional(),
   to: text.optional(),
   gather: text.optional(),
   files: z.array(text).min(1).max(256).optional(),
+  always: booleanScalar.optional(),
   capture: text.optional(),
   queue: text.optional(),
   every: time,
@@ -83,8 +99,11 @@ const schema = z.strictObject({
   ...matrixWords,
   seed: integerBetween(0, 2 ** 31 - 1).optional(),
   env: z.record(z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/), z.string()).optional(),
+  'may-fail': names,
   steps: z.array(step).min(1).max(maxSteps)
 })
+
+const topologyWord = z.looseObject({ topology: text })
 
 type FileStep = z.infer<typeof step>
 
@@ -95,15 +114,18 @@ const actions = {
   stop: [],
   start: [],
   restart: [],
-  partition: ['one-way'],
-  delay: ['by', 'one-way'],
+  partition: faultKeys('partition'),
+  delay: faultKeys('delay'),
   heal: [],
-  pause: [],
-  kill: [],
-  resume: [],
-  clock: ['by'],
+  pause: faultKeys('pause'),
+  kill: faultKeys('kill'),
+  crash: faultKeys('crash'),
+  resume: faultKeys('resume'),
+  disk: faultKeys('disk'),
+  clock: faultKeys('clock'),
+  random: ['among', 'every', 'for'],
   migrate: ['to'],
-  gather: ['files'],
+  gather: ['files', 'always'],
   capture: ['for'],
   queue: ['for', 'every']
 } as const
@@ -117,6 +139,10 @@ export interface Scenario {
   readonly seed: number
   readonly env: Readonly<Record<string, string>>
   readonly steps: readonly ExperimentStep[]
+  /** The machines whose failures do not fail the run. */
+  readonly mayFail: readonly string[]
+  /** `steps` has these faults in place of each `random:` step. */
+  readonly drawn: readonly Drawn[]
 }
 
 export interface ScenarioOptions {
@@ -130,6 +156,8 @@ export interface ScenarioOptions {
   /** Reads a trace of a step, whose path is relative to the scenario; absent: steps can name no files. */
   readonly readFile?: ReadFile
   readonly onNote?: (text: string) => void
+  /** Each repetition draws other faults (default: 1). */
+  readonly repetition?: number
   /** Values of variables; absent: their defaults. */
   readonly variables?: ReadonlyMap<string, string>
 }
@@ -139,6 +167,11 @@ export interface ReadTopology {
   readonly copies: Copies
   /** All variables of the topology file. */
   readonly variables: ReadonlyMap<string, string>
+}
+
+/** Returns the value of `topology:`; null: a scenario has none. Throws ViolinError for a mistake in its YAML. */
+export function topologyPathOf(yaml: string, file: string): string | null {
+  return topologyWord.safeParse(new Source(yaml, file).value()).data?.topology ?? null
 }
 
 /** Reads a scenario file. Throws ViolinError `topology-invalid` with file:line:column. */
@@ -168,18 +201,19 @@ export function parseScenario(yaml: string, options: ScenarioOptions): Scenario 
       'use letters a-z, digits and hyphens'
     )
   if (read === null) throw source.errorAt(['topology'], 'names no topology file', 'add its path')
-  const { topology, copies } = read
+  const { copies } = read
+  const topology = withLinuxWriteback(read.topology)
   const links = new LinkReader(
     source,
     options.readFile ?? readerOf(new Map(), 'no such file').readFile,
     options.onNote
   )
-  const steps = file.steps.map((fileStep, index) =>
-    readStep({ source, topology, copies, links }, fileStep, index)
-  )
-  checkOrder(source, steps)
+  const scope = { source, topology, copies, links }
+  const { seed = 1 } = file
+  const { steps, drawn } = readSteps(scope, file.steps, `${seed} ${options.repetition ?? 1}`)
   const env = Object.fromEntries(Object.entries(file.env ?? {}).map(([key, value]) => [key, String(value)]))
-  const scenario = { name: file.name, topology, seed: file.seed ?? 1, env, steps }
+  const mayFail = readNames(scope, [file['may-fail'] ?? []].flat(), ['may-fail'])
+  const scenario = { name: file.name, topology, seed, env, steps, mayFail, drawn }
   // The seed 0 of a link means none.
   return file.seed === undefined ? scenario : withLinkSeeds(scenario, file.seed + 1)
 }
@@ -189,7 +223,7 @@ export function parseScenario(yaml: string, options: ScenarioOptions): Scenario 
  * this run. Null: the scenario names no topology. Throws ViolinError.
  */
 function readTopologyOf(source: Source, options: ScenarioOptions): ReadTopology | null {
-  const { data } = z.looseObject({ topology: text }).safeParse(source.value())
+  const { data } = topologyWord.safeParse(source.value())
   if (data === undefined) return null
   const given = options.variables ?? new Map<string, string>()
   const read = options.readTopology(data.topology, given)
@@ -217,8 +251,69 @@ interface StepScope {
   readonly links: LinkReader
 }
 
-function readStep(scope: StepScope, fileStep: FileStep, index: number): ExperimentStep {
+function readSteps(
+  scope: StepScope,
+  fileSteps: readonly FileStep[],
+  seed: string
+): Pick<Scenario, 'steps' | 'drawn'> {
+  const drawn: Drawn[] = []
+  const placed = fileSteps.flatMap((fileStep, index) => {
+    const { word, name } = checkStep(scope.source, fileStep, index)
+    if (word !== 'random') return { step: readStep(scope, fileStep, index), index }
+    const own = readRandom(scope, fileStep, { index, name }, fnv1a(`${seed} ${name}`))
+    drawn.push(own)
+    return stepsOf(own, own.rounds).map((written) => ({ step: readStep(scope, written, index), index }))
+  })
+  checkOrder(scope.source, placed)
+  return { steps: placed.map((one) => one.step), drawn }
+}
+
+function readRandom(
+  scope: StepScope,
+  fileStep: FileStep,
+  place: Pick<Drawn, 'index' | 'name'>,
+  seed: number
+): Drawn {
   const { source } = scope
+  const path = ['steps', place.index]
+  const need = (key: string): never => missing(source, path, 'random', key)
+  const { random: kinds = [] } = fileStep
+  const machines = readNames(scope, [fileStep.among ?? need('among')].flat(), [...path, 'among'])
+  const everyMs = parseTime(fileStep.every ?? need('every')) as number
+  const forMs = parseTime(fileStep.for ?? need('for')) as number
+  if (kinds.includes('partition') && machines.length < 2)
+    throw source.errorAt(
+      [...path, 'among'],
+      'a partition needs two machines',
+      'add one, or remove `partition`'
+    )
+  if (kinds.includes('crash')) checkMachines(scope, machines, { action: 'crash' }, [...path, 'among'])
+  if (!(everyMs <= forMs && forMs / everyMs <= maxRounds))
+    throw source.errorAt(
+      [...path, 'for'],
+      `\`for:\` must be 1 to ${maxRounds} times \`every:\``,
+      'change one of them'
+    )
+  const when = readWhen(source, fileStep, path)
+  const start =
+    when.kind === 'at' ? { after: [], delayMs: when.atMs } : { after: when.steps, delayMs: when.waitMs }
+  const plan = { kinds, machines: machines.map((name) => soleName(scope.topology, name)), everyMs, forMs }
+  return { ...place, ...start, forMs, rounds: drawRounds(plan, seed) }
+}
+
+function readStep(scope: StepScope, fileStep: FileStep, index: number): ExperimentStep {
+  const path = ['steps', index]
+  const { word, name } = checkStep(scope.source, fileStep, index)
+  return {
+    name,
+    when: readWhen(scope.source, fileStep, path),
+    action: readAction(scope, fileStep, word as Exclude<ActionKey, 'random'>, path),
+    timeoutMs: parseTime(fileStep.timeout ?? '') ?? defaultTimeoutMs
+  }
+}
+
+/** Returns the key of its action, and its name. */
+function checkStep(source: Source, fileStep: FileStep, index: number): { word: ActionKey; name: string } {
   const path = ['steps', index]
   const words = (Object.keys(actions) as ActionKey[]).filter((word) => fileStep[word] !== undefined)
   const [word] = words
@@ -247,12 +342,7 @@ function readStep(scope: StepScope, fileStep: FileStep, index: number): Experime
       `${JSON.stringify(name)} is not a valid name of a step`,
       'use letters a-z, digits and hyphens'
     )
-  return {
-    name,
-    when: readWhen(source, fileStep, path),
-    action: readAction(scope, fileStep, word, path),
-    timeoutMs: parseTime(fileStep.timeout ?? '') ?? defaultTimeoutMs
-  }
+  return { word, name }
 }
 
 function readWhen(source: Source, fileStep: FileStep, path: Path): StartCondition {
@@ -266,16 +356,29 @@ function readWhen(source: Source, fileStep: FileStep, path: Path): StartConditio
   if (fileStep.after === undefined && fileStep.wait !== undefined)
     throw source.errorAt([...path, 'wait'], '`wait:` needs `after:`', 'use `at:` instead', 'key')
   if (fileStep.after === undefined) return { kind: 'at', atMs: parseTime(fileStep.at ?? '') ?? 0 }
-  return { kind: 'after', step: fileStep.after, waitMs: parseTime(fileStep.wait ?? '') ?? 0 }
+  const waitMs = parseTime(fileStep.wait ?? '') ?? 0
+  return {
+    kind: 'after',
+    steps: [fileStep.after].flat(),
+    waitMs,
+    ...(fileStep.always === true && { always: true })
+  }
 }
 
-function readAction(scope: StepScope, fileStep: FileStep, word: ActionKey, path: Path): StepAction {
+function readAction(
+  scope: StepScope,
+  fileStep: FileStep,
+  word: Exclude<ActionKey, 'random'>,
+  path: Path
+): StepAction {
   const { source, topology, links } = scope
   const need = (what: string): never => missing(source, path, word, what)
-  if (word === 'heal' || word === 'partition' || word === 'delay')
-    return readPathStep(scope, fileStep, word, path)
+  if (word === 'heal') return readHeal(source, fileStep, path)
   if (word === 'capture') return readCapture(source, topology, fileStep, path)
-  const [entity = '', nic] = (fileStep[word] as string).split(':')
+  if (isFaultKind(word)) return { kind: 'fault', fault: readFault(scope, word, fileStep, path) }
+  const [written = '', nic] = (fileStep[word] as string).split(':')
+  const [only, second] = scope.copies.get(written) ?? []
+  const entity = only !== undefined && second === undefined ? only : written
   const target = topology.entities.find(({ name }) => name === entity)
   if (target === undefined || (nic !== undefined && word !== 'link' && word !== 'queue')) {
     const suggestion = closestMatch(
@@ -323,14 +426,6 @@ function readAction(scope: StepScope, fileStep: FileStep, word: ActionKey, path:
     case 'start':
     case 'restart':
       return { kind: 'power', entity, turns: { stop: [false], start: [true], restart: [false, true] }[word] }
-    case 'pause':
-    case 'kill':
-    case 'resume':
-      return { kind: 'machine-fault', entity, fault: { action: word } }
-    case 'clock': {
-      const offsetS = readClockOffset(source, fileStep.by ?? need('by'), [...path, 'by'])
-      return { kind: 'machine-fault', entity, fault: { action: word, offsetS } }
-    }
     case 'migrate':
       return { kind: 'migrate', entity, to: fileStep.to ?? need('to') }
     case 'gather':
@@ -342,28 +437,13 @@ function missing(source: Source, path: Path, word: ActionKey, key: string): neve
   throw source.errorAt(path, `\`${word}:\` needs \`${key}:\``, `add \`${key}:\``)
 }
 
-/** Reads a step that names no single machine. */
-function readPathStep(
-  { source, topology, copies }: StepScope,
-  fileStep: FileStep,
-  word: 'heal' | 'partition' | 'delay',
-  path: Path
-): StepAction {
-  if (word === 'heal') {
-    if (fileStep.heal === true) return { kind: 'heal' }
-    throw source.errorAt(
-      [...path, word],
-      '`heal: false` does nothing',
-      'write `heal: true`, or remove the step'
-    )
-  }
-  const fault = {
-    ...readGroups(source, topology, copies, fileStep[word], [...path, word]),
-    ...(fileStep['one-way'] === true && { oneWay: true as const })
-  }
-  if (word === 'partition') return { kind: 'path-fault', fault }
-  const delay = readDelay(source, fileStep.by ?? missing(source, path, word, 'by'), [...path, 'by'])
-  return { kind: 'path-fault', fault: { ...fault, delay } }
+function readHeal(source: Source, { heal = true }: FileStep, path: Path): StepAction {
+  if (heal !== false) return { kind: 'heal', steps: heal === true ? null : [heal].flat() }
+  throw source.errorAt(
+    [...path, 'heal'],
+    '`heal: false` does nothing',
+    'write `heal: true`, or remove the step'
+  )
 }
 
 function checkFiles(source: Source, files: readonly string[], path: Path): readonly string[] {
@@ -405,29 +485,4 @@ function readSampling(
     `${every} is below the limit of ${minEveryMs}ms`,
     'use a longer time'
   )
-}
-
-function checkOrder(source: Source, steps: readonly ExperimentStep[]): void {
-  const names = new Set<string>()
-  for (const [index, { name }] of steps.entries()) {
-    if (names.has(name))
-      throw source.errorAt(['steps', index], `duplicate step ${name}`, 'rename one of them')
-    names.add(name)
-  }
-  for (const [index, { when }] of steps.entries()) {
-    if (when.kind === 'at' || names.has(when.step)) continue
-    const suggestion = closestMatch(when.step, names)
-    throw source.errorAt(
-      ['steps', index, 'after'],
-      `no step ${when.step}`,
-      suggestion === null ? 'use an existing step' : `did you mean ${suggestion}?`
-    )
-  }
-  const cycle = findCycle(steps)
-  if (cycle !== null)
-    throw source.errorAt(
-      ['steps', steps.findIndex(({ name }) => name === cycle)],
-      `${cycle} waits for itself`,
-      'start one of them with `at:`'
-    )
 }

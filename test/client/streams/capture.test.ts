@@ -270,6 +270,7 @@ for (const [what, sources] of [
       service: serviceOf(sources, rowsOf([Object.keys(sources)])),
       violin: 'net',
       env: {},
+      faultIds: new Map(),
       onOutput: (stream) => {
         if (stream === 'stderr') over.abort()
       },

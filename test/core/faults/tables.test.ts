@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Mac } from '#core/base/ids.ts'
-import { assertRulesSurvive, withFault } from '#core/faults/edits.ts'
+import { assertRulesSurvive, withFault, withFormerFaults } from '#core/faults/edits.ts'
 import { pathTables } from '#core/faults/tables.ts'
 import { addNic } from '#core/layout/nics.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
@@ -101,13 +101,25 @@ delays: [{ from: eu, to: us, delay: 40ms }]`)
   )
 })
 
+test('the faults of one port add to those of all ports, and cut no ARP', () => {
+  const slow = withFault(routed(''), { from: ['a'], to: ['b'], delay: '1ms' })
+  const { tables } = pathTables(withFault(slow, { from: ['a'], to: ['b'], port: 80 }), (name) => name as Mac)
+  const { senders = [], byPort = {} } = tables['a:eth0'] ?? {}
+  assert.deepEqual(
+    [senders[0]?.delayUs, senders[0]?.severedMacs, byPort[80]?.[0]?.isCut],
+    [1_000, undefined, true]
+  )
+})
+
+test('a new version keeps the faults of the machines that remain', () => {
+  const former = cut(cut(routed('', 'c: { lan: in }'), 'a', 'b,c'), 'c', 'far')
+  assert.deepEqual(withFormerFaults(routed(''), former).faults, [{ from: ['a'], to: ['b'] }])
+})
+
 test('a mistake in a group is named', () => {
   assert.throws(() => cut(routed(''), 'a', 'fra'), {
     message: 'net has no machine or vLAN fra',
     remedy: 'did you mean far?'
-  })
-  assert.throws(() => cut(routed('', 'db: { lan: in, count: 2 }'), 'a', 'db'), {
-    remedy: 'did you mean db1,db2?'
   })
   assert.throws(() => cut(routed(''), 'a', 'a'), /both groups have only a/)
   assert.throws(() => cut(routed(''), 'a', 'in'), /a is on both sides/)

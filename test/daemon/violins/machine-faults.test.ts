@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { duplexPair, Readable } from 'node:stream'
 import { test } from 'node:test'
-import type { FaultRequest } from '#core/status/machine-faults.ts'
+import type { FaultRequest } from '#core/faults/machine-faults.ts'
 import { healMachines } from '#daemon/violins/machine-faults.ts'
 import type { Sessions } from '#daemon/violins/sessions.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
@@ -31,6 +31,6 @@ test('healing ends the faults that hosts report, and names the host that does no
   assert.deepEqual(await heal(), [])
   await lost.close()
   assert.deepEqual(await heal(), ['three'])
-  const requests = ['two vhost2 clock 0', 'two vhost2 resume 0']
+  const requests = ['two vhost2 resume 0', 'two vhost2 clock 0']
   assert.deepEqual(sent, [...requests, ...requests])
 })

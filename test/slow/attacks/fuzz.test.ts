@@ -70,7 +70,7 @@ const own = new Set([
   'core/class/roster.ts parseRoster',
   'core/networks/mapped-routes.ts parseOwnRoutes',
   'core/base/text-file.ts decodeSpreadsheetText',
-  'core/status/machine-faults.ts parseClockOffset',
+  'core/faults/machine-faults.ts parseClockOffset',
   'core/spec/memory.ts parseMemoryMiB',
   'core/base/duration.ts parseDurationMs'
 ])

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ShowEntity } from '#api/results.ts'
 import { criuProblem } from '#daemon/slices/frozen-machine.ts'
 import { lacking } from '../../support/abilities.ts'
+import { giveRouterImage } from '../../images/router-image.ts'
 import { testedDrivers, vmDriver } from '../../support/drivers.ts'
 import {
   clientOf,
@@ -183,7 +184,7 @@ test(`${vmDriver}: a clock has the latest offset, until it is reset or its machi
   await assertOffset(3_600)
   assert.equal(
     succeeded(await fault('clock', 'net/a', '-5s', '--json')).stdout.replaceAll(/\s/g, ''),
-    '{"faults":{"clockOffsetS":-5}}'
+    '{"faults":{"clockOffsetS":-5},"machines":[{"name":"a","faults":{"clockOffsetS":-5}}],"ids":["clock-a"]}'
   )
   await assertOffset(-5)
   assert.deepEqual(await problems(), [
@@ -233,4 +234,19 @@ test('a fault fails with the name of a host that does not answer', async (t) => 
   const outcome = await fault('pause', 'net/a')
   await lab.host('h2').startDaemon()
   refused(outcome, /h2, the host of a, has not confirmed `pause`/)
+})
+
+test('faults reach the daemons and the disk of an image whose shell is dash', async (t) => {
+  await giveRouterImage(home.folder)
+  const command = ['sh', '-c', 'busybox httpd -p 81 -h /etc; busybox httpd -f -h /etc']
+  for (const driver of testedDrivers)
+    await t.test(driver, async (t) => {
+      await up(t, driver, { a: { image: 'router', on: 'h1', keep: true, command }, c: client })
+      await untilAnswers()
+      await net.kill('a')
+      assert.deepEqual(await answers(), ['refuses', 'refuses'])
+      if (driver === 'netns') return
+      await net.disk('a', 'full')
+      await assert.rejects(sh('a', 'head -c 1000000 /dev/zero >/root/file'), /No space left/)
+    })
 })

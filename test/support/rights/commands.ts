@@ -33,7 +33,14 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
     printing('show lab@creator', /lan2/),
     printing('graph lab@creator --format dot', /lan2/),
     atTerminal('top lab', /RECEIVES/i, ctrlC),
-    ...plain('show lab --stats', 'show lab --config', 'wait lab', 'events lab', 'share lab'),
+    ...plain(
+      'show lab --stats',
+      'show lab --config',
+      'wait lab',
+      'events lab',
+      'share lab',
+      'fault list lab'
+    ),
     [
       'link show lab',
       // The part of the guest has no machine.
@@ -50,14 +57,14 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
   'enter, capture': [
     ...plain('exec -n lab/a -- true', 'logs lab/a', 'trace lab/a b'),
     ...plain(...['pause', 'kill', 'resume'].map((one) => `fault ${one} lab/b`)),
-    [
-      'fault clock lab/b 0',
-      // Only a host with the right reaches the slice, which refuses this driver.
+    // Only a host with the right learns that this driver cannot have these faults.
+    ...['clock lab/b 0', 'crash lab/b', 'disk lab/b full'].map((words): Command => [
+      `fault ${words}`,
       ({ actor }) =>
-        runHere(actor, 'fault clock lab/b 0').catch((error: unknown) => {
-          if (!errorData(error).message.includes('b shares the clock')) throw error
+        runHere(actor, `fault ${words}`).catch((error: unknown) => {
+          if (!errorData(error).message.includes('b shares the ')) throw error
         })
-    ],
+    ]),
     withFile('cp note lab/a:/note', 'note', 'from the actor'),
     withFile('check lab checks.yaml', 'checks.yaml', 'checks: { enters: { from: a, run: "true" } }'),
     [

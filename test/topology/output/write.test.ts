@@ -26,9 +26,9 @@ import {
 } from '../../core/topologies.ts'
 
 const examples = resolve(import.meta.dirname, '../../../examples')
-/** All example files except the scenarios of experiments, which name a topology file. */
+/** All example files except Compose files and scenarios. */
 const files = globSync('**/*.yaml', { cwd: examples }).filter(
-  (name) => !/^topology:/m.test(readFileSync(resolve(examples, name), 'utf8'))
+  (name) => !/^(topology|services):/m.test(readFileSync(resolve(examples, name), 'utf8'))
 )
 const idOf = (name: string): HostId => host(name).id
 const wordOf = (id: string): string => id.replace(idOf(''), '')

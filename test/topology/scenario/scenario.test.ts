@@ -38,7 +38,7 @@ describe('a scenario', () => {
     assert.deepEqual([name, seed, topology.name, steps.length], ['cut', 1, 'line', 8])
     assert.deepEqual(steps[3], {
       name: 'slower',
-      when: { kind: 'after', step: 'frames', waitMs: 3_000 },
+      when: { kind: 'after', steps: ['frames'], waitMs: 3_000 },
       action: {
         kind: 'link',
         entity: 'a',
@@ -101,7 +101,9 @@ describe('a scenario', () => {
       ['  - { link: "a:eth0", delay: 5ms }', /`delay:` does not apply to `link:`; move it into `set:`/],
       ['  - { heal: false }', /write `heal: true`/],
       ['  - { kill: left }', /has no machine left/],
-      ['  - { clock: a, by: 500ms }', /"500ms" is not a clock offset; write whole seconds/],
+      ['  - { clock: a, by: soon }', /"soon" is not a clock offset; write a time/],
+      ['  - { disk: a, mode: full }', /a shares the disk of its host/],
+      ['  - { name: cut, heal: cut }', /cut is no step with a fault/],
       ['  - { migrate: a }', /`migrate:` needs `to:`/],
       ['  - { exce: a }', /unknown key `exce`; did you mean `exec`\?/]
     ] as const)
@@ -111,23 +113,18 @@ describe('a scenario', () => {
   it('reads faults, whose words stay free as names of steps and in `set:`', () => {
     const { steps } = parse(`${head}  - { name: heal, partition: [a, [b, left]], one-way: true }
   - { name: delay, after: heal, link: "a:eth0", set: { delay: 5ms } }
-  - { clock: a, by: 0 }
-  - { clock: a, by: -2m }
+  - { delay: [a, others], by: 5ms, loss: 1%, port: 80, for: 2s }
+  - { heal: heal }
 `)
-    const [partition, link, ...clocks] = steps.map(({ action }) => action)
+    const [partition, link, delay, heal] = steps.map(({ action }) => action)
     assert.deepEqual(partition, {
-      kind: 'path-fault',
-      fault: { from: ['a'], to: ['b', 'left'], oneWay: true }
+      kind: 'fault',
+      fault: { rule: { from: ['a'], to: ['b', 'left'], oneWay: true } }
     })
     assert.equal(link?.kind, 'link')
-    assert.deepEqual(
-      clocks,
-      [0, -120].map((offsetS) => ({
-        kind: 'machine-fault',
-        entity: 'a',
-        fault: { action: 'clock', offsetS }
-      }))
-    )
+    const rule = { from: ['a'], to: ['others'], delay: '5ms', loss: '1%', port: 80 }
+    assert.deepEqual(delay, { kind: 'fault', fault: { rule, forMs: 2_000 } })
+    assert.deepEqual(heal, { kind: 'heal', steps: ['heal'] })
   })
 
   it('passes environment variables as typed', () => {

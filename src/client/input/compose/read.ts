@@ -46,6 +46,8 @@ export interface ComposeOptions {
   readonly confirmWrites?: ConfirmOutside
   /** Gets the names of the variables that the file takes from the environment. */
   readonly onInherited?: (names: readonly string[]) => void
+  /** Gets the record of the files that the project uses, which is complete when it has been read. */
+  readonly onUsed?: (used: UsedFiles) => void
   /** A program asks for its ports, because a temporary host moves them again. */
   readonly hidesChosenPorts?: true
   /** Builds images, and looks for the others in the user's tools; absent: the topology is only planned. */
@@ -71,6 +73,7 @@ export async function readCompose(
   if (daemon === undefined)
     throw new ViolinError('usage', `${file.file} is a Compose file`, 'convert it first with `violin import`')
   const open = new OpenProject(file, options.variables, choice)
+  options.onUsed?.(open.used)
   const places = { base: file.folder, filesFolder }
   const beside = parts.readBeside(file.folder, open.used)
   const binds = options.mountsBinds && new ProjectBinds(open, options.confirmWrites)

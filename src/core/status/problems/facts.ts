@@ -1,6 +1,6 @@
 /** What a daemon knows when it lists problems. The fields are those of the API's results (src/api/results.ts). */
 import type { Diagnosis } from '../../base/diagnosis.ts'
-import type { MachineFaults } from '../machine-faults.ts'
+import type { MachineFaults } from '../../faults/machine-faults.ts'
 import type { PathRule } from '../../spec/path-rules.ts'
 import type { ProgramStatus } from '../program.ts'
 import type { Path } from '../unwell-hosts.ts'

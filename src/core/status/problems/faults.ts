@@ -1,6 +1,6 @@
 /** Lists the faults that a user has injected, so that nobody takes them for failures or forgets them. */
 import type { Diagnosis } from '../../base/diagnosis.ts'
-import { diagnoseFaults } from '../machine-faults.ts'
+import { diagnoseFaults } from '../../faults/machine-faults.ts'
 import { describePathRule } from '../../spec/path-rules.ts'
 import type { Facts, ViolinFacts } from './facts.ts'
 import { type Problem, problemOf } from './problem.ts'

@@ -63,6 +63,11 @@ export interface Buffers {
   readonly burstAt: number
   /** Area for a frame with the trailer of replicated-frame.ts. */
   readonly replicationAt: number
+  /** Areas for a frame with the tag of sender-tags.ts, and for one that has lost it. */
+  readonly taggedAt: number
+  readonly untaggedAt: number
+  /** Divides the frames that get a tag, while `splitter` may be in use. */
+  readonly tagSplitter: FrameSplitter
   /** Start of the frames received from a port; they may fill the rest of the memory. */
   readonly arenaAt: number
   readonly arena: Arena
@@ -93,7 +98,10 @@ export function allocateBuffers(): Buffers {
   const combinedAt = Math.ceil((coalescedAt + coalescedBytes) / 64) * 64
   const burstAt = Math.ceil((combinedAt + combinedBytes) / 64) * 64
   const replicationAt = Math.ceil((burstAt + splitAreaBytes) / 64) * 64
-  const arenaAt = Math.ceil((replicationAt + replicationAreaBytes) / 64) * 64
+  const taggedAt = Math.ceil((replicationAt + replicationAreaBytes) / 64) * 64
+  const untaggedAt = Math.ceil((taggedAt + splitAreaBytes) / 64) * 64
+  const tagSplitAt = Math.ceil((untaggedAt + splitAreaBytes) / 64) * 64
+  const arenaAt = Math.ceil((tagSplitAt + splitAreaBytes) / 64) * 64
   const memory = allocate(arenaAt + arenaBytes)
   const arena: Arena = {
     bytes: memory.bytes,
@@ -117,6 +125,9 @@ export function allocateBuffers(): Buffers {
     floodedAt,
     burstAt,
     replicationAt,
+    taggedAt,
+    untaggedAt,
+    tagSplitter: new FrameSplitter(memory.bytes, memory.view, tagSplitAt),
     arenaAt,
     arena,
     splitter: new FrameSplitter(memory.bytes, memory.view, splitAt),

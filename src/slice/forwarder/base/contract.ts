@@ -124,6 +124,8 @@ export type Command =
       readonly hasShortcuts?: boolean
       /** Whether every port receives every frame. */
       readonly isHub?: boolean
+      /** Whether its frames name the port that sent them (lans/sender-tags.ts). */
+      readonly isPartitioned?: boolean
       /** Whether a port that is down removes the carrier of the other one (ports/carriers.ts). */
       readonly isCable?: boolean
       /** Present if it has no vSwitch (core/wires): its ends, with the delays towards which the path counts. */

@@ -25,6 +25,7 @@ import { decodeShortcutMessage } from '#core/shortcuts/message.ts'
 import type { Shortcuts } from '#core/shortcuts/shortcuts.ts'
 import { LanFilter } from './lan-filter.ts'
 import { LanWire, type SetPathDelays } from './lan-wire.ts'
+import { SenderTags } from './sender-tags.ts'
 import { createShortcuts } from './shortcuts.ts'
 import type { Trunk } from '../trunks/trunk.ts'
 import { aliveIntervalMs, type Trunks } from '../trunks/trunks.ts'
@@ -57,6 +58,8 @@ export interface Lan {
   readonly drops: DropCounters
   /** Null: it has no access rules. */
   filter: LanFilter | null
+  /** Null: it has no partition. */
+  senderTags: SenderTags | null
   readonly election: Elector
   /** The same object as `election`; null: the vLAN has a vSwitch. */
   readonly wire: LanWire | null
@@ -173,6 +176,9 @@ export class Lans {
     if (command.access === undefined) lan.filter = null
     else if (lan.filter === null) lan.filter = new LanFilter(this.#trunks.buffers.memory, command.access)
     else lan.filter.update(command.access)
+    // The tags have hidden the moves of added MACs.
+    if (lan.senderTags !== null && command.isPartitioned !== true) lan.fabric.forgetLearnedMacs()
+    lan.senderTags = command.isPartitioned ? new SenderTags(this.#trunks.buffers, owners?.keys() ?? []) : null
     const usedFec = lan.usesFec
     lan.usesFec = usesFec
     lan.threads = threads
@@ -382,6 +388,7 @@ export class Lans {
       shortcuts: createShortcuts(this.#self, key, fabric.shortcuts, this.#trunks),
       drops,
       filter: null,
+      senderTags: null,
       election: wire ?? this.#elections.create({ ...common, tags, now: this.now }),
       wire,
       hosts: new Set(),

@@ -3,6 +3,7 @@ import type { PortPaths, Senders } from '#core/faults/tables.ts'
 import { parseIpv4 } from '#core/ip/ipv4.ts'
 import { parseIpv6 } from '#core/ip/ipv6.ts'
 import { etherType, ipHeaderAt, macAt, macNumber } from '#frame/ethernet.ts'
+import { protocolsWithPorts } from '#frame/queues/flow.ts'
 import type { LinkDirection } from '#frame/links/direction.ts'
 import { noImpairment } from '#frame/links/settings.ts'
 
@@ -14,36 +15,85 @@ type Address = number | bigint
 
 const ipv4HeaderBytes = 20
 const ipv6HeaderBytes = 40
+const ipv6Fragment = 44
 const icmpv6 = 58
 const neighbourSolicitation = 135
 const neighbourAdvertisement = 136
 
 export class PathTable {
   readonly #links = new Map<string, LinkDirection>()
-  readonly #byMac = new Map<number, Path>()
-  readonly #byRouterMac = new Map<number, Path>()
-  readonly #byAddress = new Map<Address, Path>()
-  readonly #own: ReadonlySet<Address> | null
+  readonly #general: SenderTable
+  readonly #byPort: ReadonlyMap<number, SenderTable>
 
   /** Takes over the links of the `former` table whose conditions stay, so that their frames keep their order. */
   constructor(
-    { senders, own }: PortPaths,
+    { senders, byPort = {}, own }: PortPaths,
     former: PathTable | null,
     newLink: () => LinkDirection,
     nowMs: number
   ) {
+    const tableOf = (groups: readonly Senders[]): SenderTable =>
+      new SenderTable(groups, own, (group) => this.#linkOf(group, former, newLink, nowMs))
+    this.#general = tableOf(senders)
+    this.#byPort = new Map(Object.entries(byPort).map(([port, groups]) => [Number(port), tableOf(groups)]))
+  }
+
+  /** Returns undefined for a frame that passes unchanged. `senderAt`: the MAC of the port that sent it. */
+  pathOf(view: DataView, at: number, length: number, senderAt: number = at + 6): Path | undefined {
+    const mac = macAt(view, senderAt)
+    const general = this.#general.pathOf(view, at, length, mac)
+    const ports = this.#byPort.size === 0 ? -1 : portsAt(view, at, length)
+    if (ports < 0) return general
+    const [ofSource, ofDestination] = [ports, ports + 2].map(
+      (port) => this.#byPort.get(view.getUint16(port))?.pathOf(view, at, length, mac) ?? general
+    )
+    return ofSource === 'cut' || ofDestination === general ? ofSource : ofDestination
+  }
+
+  /** Empties the queues of the links that the `next` table has not taken over. Their frames still arrive. */
+  retire(next: PathTable | null, nowMs: number): void {
+    for (const [key, link] of this.#links)
+      if (next === null || !next.#links.has(key)) link.set(noImpairment, nowMs)
+  }
+
+  #linkOf(
+    { delayUs, jitterUs, lossPpm, rateBps = Infinity, seed }: Senders,
+    former: PathTable | null,
+    newLink: () => LinkDirection,
+    nowMs: number
+  ): LinkDirection {
+    return this.#links.getOrInsertComputed(`${delayUs} ${jitterUs} ${lossPpm} ${rateBps} ${seed}`, (key) => {
+      const known = former === null ? undefined : former.#links.get(key)
+      if (known !== undefined) return known
+      const link = newLink()
+      const times = { delayMs: delayUs / 1_000, jitterMs: jitterUs / 1_000 }
+      link.set({ ...noImpairment, ...times, loss: lossPpm / 1e6, rateBps, seed: seed ?? null }, nowMs)
+      return link
+    })
+  }
+}
+
+class SenderTable {
+  readonly #byMac = new Map<number, Path>()
+  readonly #byRouterMac = new Map<number, Path>()
+  readonly #byAddress = new Map<Address, Path>()
+  readonly #severed = new Set<number>()
+  readonly #own: ReadonlySet<Address> | null
+
+  constructor(senders: readonly Senders[], own: PortPaths['own'], linkOf: (group: Senders) => LinkDirection) {
     this.#own = own === undefined ? null : new Set(own.map(addressOf))
     for (const group of senders) {
-      const path = group.isCut ? 'cut' : this.#linkOf(group, former, newLink, nowMs)
+      const path = group.isCut ? 'cut' : linkOf(group)
       for (const mac of group.macs) this.#byMac.set(macNumber(mac), path)
+      for (const mac of group.severedMacs ?? []) this.#severed.add(macNumber(mac))
       for (const mac of group.routerMacs) this.#byRouterMac.set(macNumber(mac), path)
       for (const address of group.addresses) this.#byAddress.set(addressOf(address), path)
     }
   }
 
-  /** Returns undefined for a frame that passes unchanged. ARP and neighbour discovery do, or a one-way cut would break both ways. */
-  pathOf(view: DataView, at: number, length: number): Path | undefined {
-    const mac = macAt(view, at + 6)
+  /** ARP and neighbour discovery pass unchanged, unless both directions are cut. */
+  pathOf(view: DataView, at: number, length: number, mac: number): Path | undefined {
+    if (this.#severed.has(mac)) return 'cut'
     const ip = at + ipHeaderAt(view, at)
     const bytes = at + length - ip
     const type = bytes < 0 ? 0 : view.getUint16(ip - 2)
@@ -68,25 +118,28 @@ export class PathTable {
   #ofSource(mac: number, source: Address, isLocal: boolean): Path | undefined {
     return this.#byMac.get(mac) ?? (isLocal ? this.#byRouterMac.get(mac) : this.#byAddress.get(source))
   }
+}
 
-  #linkOf(
-    { delayUs, jitterUs, lossPpm }: Senders,
-    former: PathTable | null,
-    newLink: () => LinkDirection,
-    nowMs: number
-  ): LinkDirection {
-    const key = `${delayUs} ${jitterUs} ${lossPpm}`
-    let link = former === null ? undefined : former.#links.get(key)
-    if (link === undefined) {
-      link = newLink()
-      link.set(
-        { ...noImpairment, delayMs: delayUs / 1_000, jitterMs: jitterUs / 1_000, loss: lossPpm / 1e6 },
-        nowMs
-      )
+/** Returns where the two ports of a packet are, or -1. Of a fragmented packet, only the first fragment has them. */
+function portsAt(view: DataView, at: number, length: number): number {
+  const ip = at + ipHeaderAt(view, at)
+  const end = at + length
+  if (ip + ipv4HeaderBytes > end) return -1
+  const type = view.getUint16(ip - 2)
+  let protocol = 0
+  let ports = end
+  if (type === etherType.ip4 && (view.getUint16(ip + 6) & 0x1fff) === 0) {
+    protocol = view.getUint8(ip + 9)
+    ports = ip + (view.getUint8(ip) & 0xf) * 4
+  } else if (type === etherType.ip6) {
+    protocol = view.getUint8(ip + 6)
+    ports = ip + ipv6HeaderBytes
+    if (protocol === ipv6Fragment && ports + 8 <= end && view.getUint16(ports + 2) >>> 3 === 0) {
+      protocol = view.getUint8(ports)
+      ports += 8
     }
-    this.#links.set(key, link)
-    return link
   }
+  return protocolsWithPorts.has(protocol) && ports + 4 <= end ? ports : -1
 }
 
 function isGroupFrame(view: DataView, at: number): boolean {

@@ -236,14 +236,13 @@ export class MachinePorts {
       linkOf(entry, direction).set(settingsOf(link ?? {}, direction), nowMs)
       this.#waiting.update(linkOf(entry, direction))
     }
-    entry.paths = link?.paths
-      ? new PathTable(link.paths, entry.paths, () => this.#newPath(entry), nowMs)
-      : null
+    const former = entry.paths
+    entry.paths = link?.paths ? new PathTable(link.paths, former, () => this.#newPath(entry), nowMs) : null
+    former?.retire(entry.paths, nowMs)
     entry.isUnplugged = link?.carrier === false
     updateCarrier(entry)
   }
 
-  /** A path has no rate, and so no queue that could wait or must be closed. */
   #newPath(entry: PortEntry): LinkDirection {
     return new LinkDirection(
       this.#linkEnvironment,
@@ -279,6 +278,7 @@ export class MachinePorts {
       ((this.#generation[entry.index] as number) + 1) % 2 ** (31 - indexBits - stageBits)
     entry.fromMachine.close()
     entry.toMachine.close()
+    entry.paths?.retire(null, 0)
     entry.port?.close()
     entry.port = null
     return entry
@@ -338,8 +338,15 @@ export class MachinePorts {
     this.#linkMemory.trim(nowMs)
   }
 
-  /** Sends the frame at `at`, after its offload header, to a port by its index. */
-  send(index: number, at: number, length: number, nowMs: number, filter: LanFilter | null = null): void {
+  /** Sends the frame at `at`, after its offload header, to a port by its index. `senderAt`: the MAC of the port that sent it. */
+  send(
+    index: number,
+    at: number,
+    length: number,
+    nowMs: number,
+    filter: LanFilter | null = null,
+    senderAt: number = at + 6
+  ): void {
     const entry = this.#entries[index] ?? null
     if (entry === null) return this.#buffers.drops.add(dropReason['port-closed'])
     const start = at - offloadHeaderBytes
@@ -347,7 +354,7 @@ export class MachinePorts {
     if (refusal === 'ignored') return
     if (refusal !== null) return this.drop(entry, refusal, start, length + offloadHeaderBytes)
     const { memory, splitter } = this.#buffers
-    const path = entry.paths?.pathOf(memory.view, at, length)
+    const path = entry.paths?.pathOf(memory.view, at, length, senderAt)
     if (path !== undefined) return this.#sendOver(path, entry, start, length + offloadHeaderBytes, nowMs)
     const isOffloaded = hasOffload(memory.bytes, start)
     if ((isOffloaded || length >= bulkBytes) && entry.rawReader.noteTraffic(nowMs))
@@ -372,7 +379,7 @@ export class MachinePorts {
     if (path === 'cut') return this.drop(entry, dropReason.partition, start, length)
     const { memory, splitter } = this.#buffers
     const send = (at: number, bytes: number): void => {
-      if (path.send(nowMs, at, bytes)) this.#sendFrame(entry, at, bytes, nowMs)
+      if (this.#passesLink(path, at, bytes, nowMs)) this.#sendFrame(entry, at, bytes, nowMs)
     }
     if (!hasOffload(memory.bytes, start)) return send(start, length)
     splitter.start(start, length)

@@ -409,7 +409,7 @@ class NetnsMachine extends BaseMachine implements Machine {
   async #stopProgram(jail: Jail): Promise<void> {
     const options = { env: this.#env, timeoutMs: stopGraceMs(this.#entity) + stepTimeoutMs }
     // If the machine has just ended, nothing is left to stop.
-    await runInside(jail, ['/bin/sh', programScriptPath(this.#entity), 'stop'], options).catch(
+    await runInside(jail, [`${jail.tools}/sh`, programScriptPath(this.#entity), 'stop'], options).catch(
       () => undefined
     )
   }

@@ -51,6 +51,6 @@ trap : HUP
   exec "$@"
 )
 status=$?
-[ ! -e /violin/keep ] || sync
+[ ! -e /violin/keep ] || [ -e /violin/linux-writeback ] || [ -e /violin/disk-fault ] || sync
 { kill $input_copy; release "$pipes/out"; release "$pipes/err"; rm -r "$pipes"; } >/dev/null 2>&1 &
 exit $status

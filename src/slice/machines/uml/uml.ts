@@ -84,6 +84,7 @@ class UmlMachine extends BaseMachine implements Machine {
   /** The agent handles one upload at a time. */
   readonly #requests = new SerialQueue()
   /** Longer with an image whose program must end first. */
+  readonly #consoleLoss = Promise.withResolvers<void>()
   #haltTimeoutMs = haltTimeoutMs
 
   constructor(setup: MachineSetup, startKernel: StartKernel) {
@@ -147,6 +148,8 @@ class UmlMachine extends BaseMachine implements Machine {
       this.#haltTimeoutMs - haltTimeoutMs / 2
     )
     const timer = setTimeout(() => this.#process?.kill(), this.#haltTimeoutMs)
+    // A kernel that has reset itself closes its devices, and then hangs.
+    void this.#consoleLoss.promise.then(() => this.#process?.kill())
     await this.#started
     await this.#process?.ended
     clearTimeout(kernelHalt)
@@ -216,7 +219,10 @@ class UmlMachine extends BaseMachine implements Machine {
     this.#sockets = sockets
     const device = consoles.attach(descriptors[0] as number, { maxPorts: consolePorts })
     this.#device = device
-    device.once('disconnected', (reason) => this.#lifecycle.failSoon(`its console ended: ${reason}`))
+    device.once('disconnected', (reason) => {
+      this.#consoleLoss.resolve()
+      this.#lifecycle.failSoon(`its console ended: ${reason}`)
+    })
     const control = device.openPort(0)
     const agent = new Agent(control, {
       ...this.#lifecycle.agentEvents(),

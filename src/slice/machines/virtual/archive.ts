@@ -30,11 +30,14 @@ import { leastFree, needsDiskWatch } from '../full-disk.ts'
 import { installScript } from '../install-script.ts'
 import type { IncomingCopy, MachineSetup } from '../contract.ts'
 import { receiveScript, seedScript } from './layer.ts'
+import { diskMapperFile } from './disk-fault.ts'
 import { bootScript, initStopMs } from './boot-script.ts'
 import { startupWait } from './startup-wait.ts'
 import { filesAndBindsScript } from '../binds/script.ts'
 import { isService } from '#core/spec/service-words.ts'
 import { nameServerFile } from '../name-server.ts'
+import { mirroredVolumesOf } from '#core/files/mirrored-volumes.ts'
+import { bindStoreName } from '../../shared-name.ts'
 
 /** The inputs of the archive. */
 export interface ArchiveInput {
@@ -112,6 +115,8 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
       text('violin/install', installScript(copy))
     )
   if (kept !== null) scripts.push(text('violin/keep', kept.script))
+  if (kept !== null && bindStoreName(entity) === null) scripts.push(imageEntry(diskMapperFile()))
+  if (hasLinuxWriteback(entity)) scripts.push(text('violin/linux-writeback', ''))
   if (entity.image.hash === null && kept !== null) scripts.push(text('violin/tiny', ''))
   if (entity.image.hash === null && kept === null)
     return newcArchive([...scripts, ...texts, ...loaded.flatMap(tinyEntries)])
@@ -283,4 +288,10 @@ function refusedFile({ path }: EntityFile, why: string): ViolinError {
 
 function text(path: string, content: string): ArchiveEntry {
   return { kind: 'file', path, mode: 0o644, data: Buffer.from(content) }
+}
+
+/** A mirror would take the files that a crash has lost for deleted ones, and delete those of the user. */
+function hasLinuxWriteback(entity: SpecEntity): boolean {
+  const hasMirror = mirroredVolumesOf(entity).length > 0 || bindStoreName(entity) !== null
+  return (isService(entity) || entity.writeback === 'linux') && !hasMirror
 }

@@ -2,13 +2,19 @@
  * Schedules the steps of an experiment, which begin at given times or after other steps. Pure: experiment runs the
  * steps and reports their results.
  */
-import type { LinkChange } from './link.ts'
-import type { PathRule } from './path-rules.ts'
+import type { Fault } from '../faults/kinds.ts'
+import type { LinkChange } from '../spec/link.ts'
 
-/** When a step begins: some time after the VIOLIN runs, or after the success of another step. */
+/** When a step begins: some time after the VIOLIN runs, or after the success of other steps. */
 export type StartCondition =
   | { readonly kind: 'at'; readonly atMs: number }
-  | { readonly kind: 'after'; readonly step: string; readonly waitMs: number }
+  /** `always`: it also begins if they fail or never begin. */
+  | {
+      readonly kind: 'after'
+      readonly steps: readonly string[]
+      readonly waitMs: number
+      readonly always?: true
+    }
 
 export type StepAction =
   | {
@@ -30,13 +36,9 @@ export type StepAction =
       readonly down: boolean | null
     }
   | { readonly kind: 'power'; readonly entity: string; readonly turns: readonly boolean[] }
-  | { readonly kind: 'path-fault'; readonly fault: PathRule }
-  | {
-      readonly kind: 'machine-fault'
-      readonly entity: string
-      readonly fault: { readonly action: 'pause' | 'kill' | 'resume' | 'clock'; readonly offsetS?: number }
-    }
-  | { readonly kind: 'heal' }
+  | { readonly kind: 'fault'; readonly fault: Fault }
+  /** `steps`: those whose faults end; null: all faults do. */
+  | { readonly kind: 'heal'; readonly steps: readonly string[] | null }
   | { readonly kind: 'migrate'; readonly entity: string; readonly to: string }
   | { readonly kind: 'gather'; readonly entity: string; readonly files: readonly string[] }
   | {
@@ -69,7 +71,8 @@ export class Schedule<S extends Pick<ExperimentStep, 'name' | 'when'>> {
   readonly #running = new Set<string>()
   /** Times at which steps succeeded. */
   readonly #done = new Map<string, number>()
-  readonly #failed = new Set<string>()
+  /** Times at which steps failed, or at which it became certain that they never begin. */
+  readonly #failed = new Map<string, number>()
 
   constructor(steps: readonly S[]) {
     this.#waiting = [...steps]
@@ -96,7 +99,19 @@ export class Schedule<S extends Pick<ExperimentStep, 'name' | 'when'>> {
   finish(name: string, good: boolean, nowMs: number): void {
     if (!this.#running.delete(name)) return
     if (good) this.#done.set(name, nowMs)
-    else this.#failed.add(name)
+    else this.#fail(name, nowMs)
+  }
+
+  #fail(name: string, nowMs: number): void {
+    if (this.#failed.has(name)) return
+    this.#failed.set(name, nowMs)
+    for (const { name: later, when } of this.#waiting)
+      if (when.kind === 'after' && when.always !== true && when.steps.includes(name)) this.#fail(later, nowMs)
+  }
+
+  /** Returns the steps of `after:` that keep a step from beginning. */
+  failedBefore({ when }: S): string[] {
+    return when.kind === 'at' ? [] : when.steps.filter((name) => this.#failed.has(name))
   }
 
   /** Returns when the next step begins; Infinity: only after another one is done. */
@@ -116,23 +131,27 @@ export class Schedule<S extends Pick<ExperimentStep, 'name' | 'when'>> {
 
   #beginMs({ when }: S): number {
     if (when.kind === 'at') return when.atMs
-    const done = this.#done.get(when.step)
-    return done === undefined ? Infinity : done + when.waitMs
+    const endOf = (name: string): number =>
+      this.#done.get(name) ?? (when.always === true ? this.#failed.get(name) : undefined) ?? Infinity
+    return Math.max(...when.steps.map(endOf)) + when.waitMs
   }
 }
 
 /** Returns a step that waits for itself, directly or through other steps; null: there is none. */
 export function findCycle(steps: readonly Pick<ExperimentStep, 'name' | 'when'>[]): string | null {
   const waitsFor = new Map(
-    steps.map(({ name, when }) => [name, when.kind === 'after' ? when.step : null] as const)
+    steps.map(({ name, when }) => [name, when.kind === 'after' ? when.steps : []] as const)
   )
-  for (const [first] of waitsFor) {
-    let at: string | null | undefined = first
-    // A chain without a loop has at most as many links as there are steps.
-    for (let links = 0; at !== null && at !== undefined; links++) {
-      at = waitsFor.get(at)
-      if (links > steps.length) return first
+  const states = new Map<string, 'open' | 'closed'>()
+  const visit = (name: string): string | null => {
+    if (states.has(name)) return states.get(name) === 'open' ? name : null
+    states.set(name, 'open')
+    for (const earlier of waitsFor.get(name) ?? []) {
+      const found = visit(earlier)
+      if (found !== null) return found
     }
+    states.set(name, 'closed')
+    return null
   }
-  return null
+  return steps.map(({ name }) => visit(name)).find((name) => name !== null) ?? null
 }

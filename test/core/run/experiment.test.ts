@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { findCycle, Schedule, type StartCondition } from '#core/spec/experiment.ts'
+import { findCycle, Schedule, type StartCondition } from '#core/run/experiment.ts'
 
 interface Timed {
   readonly name: string
@@ -10,7 +10,7 @@ interface Timed {
 const at = (name: string, atMs: number): Timed => ({ name, when: { kind: 'at', atMs } })
 const after = (name: string, step: string, waitMs = 0): Timed => ({
   name,
-  when: { kind: 'after', step, waitMs }
+  when: { kind: 'after', steps: [step], waitMs }
 })
 const names = (steps: readonly Timed[]): string[] => steps.map(({ name }) => name)
 
@@ -61,7 +61,8 @@ test('starts each step once, never early, and all of them if none fails', async 
           schedule.finish(one.name, true, now)
         }
         for (const { name, when } of schedule.due(now)) {
-          const earliest = when.kind === 'at' ? when.atMs : (ends.get(when.step) as number) + when.waitMs
+          const earliest =
+            when.kind === 'at' ? when.atMs : (ends.get(when.steps[0] ?? '') as number) + when.waitMs
           assert.ok(now >= earliest)
           begun.push(name)
           running.push({ name, endMs: now + (rows[Number(name.slice(1))]?.[2] as number) })
@@ -76,4 +77,21 @@ test('finds steps that wait for each other', () => {
   assert.equal(findCycle([after('a', 'a')]), 'a')
   assert.notEqual(findCycle([at('x', 0), after('a', 'c'), after('b', 'a'), after('c', 'b')]), null)
   assert.equal(findCycle([at('a', 0), after('b', 'a'), after('c', 'a')]), null)
+})
+
+test('a step waits for the last of several, and only with `always` also for a failure', () => {
+  const both = { kind: 'after', steps: ['a', 'c'], waitMs: 5 } as const
+  const schedule = new Schedule<Timed>([
+    at('a', 0),
+    at('b', 0),
+    after('c', 'b'),
+    { name: 'plain', when: both },
+    { name: 'always', when: { ...both, always: true } }
+  ])
+  schedule.due(0)
+  schedule.finish('b', false, 10)
+  assert.equal(schedule.nextStartMs, Infinity)
+  schedule.finish('a', true, 20)
+  assert.deepEqual([schedule.nextStartMs, names(schedule.due(25))], [25, ['always']])
+  assert.deepEqual(names(schedule.neverStarted), ['c', 'plain'])
 })

@@ -1,0 +1,64 @@
+/** The examples that find lost writes of real programs, as an ordinary user. */
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { chmodSync, cpSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { Lab } from '#test-mesh/lab.ts'
+import { fileNeeds, forBuilds } from '../../support/abilities.ts'
+import { nearMs } from '../../support/world.ts'
+import { accountOn } from '../compose/account.ts'
+
+await fileNeeds(...forBuilds)
+const lab = await Lab.create([{ name: 'games', delayMs: nearMs }])
+const work = realpathSync(mkdtempSync(join(tmpdir(), 'violin-faults-')))
+after(async () => {
+  await lab[Symbol.asyncDispose]()
+  rmSync(work, { recursive: true })
+})
+chmodSync(work, 0o755)
+const { violin, attempt, importImages } = await accountOn(lab.host('games'), 'games', work)
+await violin(['init', '--name', 'games'])
+await violin(['daemon', '--detach'])
+await importImages('redis', 'postgres')
+
+/** Returns a function that runs a scenario of an example, and returns its failed result. */
+function example(name: string) {
+  const cwd = join(work, name)
+  cpSync(join(import.meta.dirname, '../../../examples', name), cwd, { recursive: true })
+  execFileSync('chown', ['-R', 'games:', cwd])
+  return async (...args: string[]) => {
+    const ran = await attempt(['run', ...args, '--set', `IMAGE=${name}:test`, '--json'], {
+      cwd,
+      timeoutMs: 600_000
+    })
+    assert.equal(ran.status, 1, ran.stderr)
+    assert.notEqual(ran.stdout, '', ran.stderr)
+    return JSON.parse(ran.stdout)
+  }
+}
+
+test('PostgreSQL loses commits in a crash only without `synchronous_commit`', async () => {
+  const { failed, failures } = await example('postgres')('crash.yaml')
+  assert.deepEqual([failed, failures], [[{ run: 2, step: 'verify', reason: 'status 1' }], []])
+})
+
+test('the search finds a lost write of Redis, and shrinks it to a kill of the primary', async () => {
+  const run = example('redis')
+  const { failed, shrunk } = await run('search.yaml', '--shrink')
+  assert.deepEqual(
+    [failed.map(({ step }: any) => step), shrunk.faults, shrunk.failedRuns],
+    [['verify'], 1, 3]
+  )
+  assert.match(readFileSync(join(work, 'redis', shrunk.file), 'utf8'), /kill: \[ primary/)
+  assert.equal((await run(shrunk.file, '--force')).failed[0].step, 'verify')
+})
+
+test('the tutorial of the search shows the files of the example', () => {
+  const read = (path: string) => readFileSync(join(import.meta.dirname, '../../..', path), 'utf8')
+  for (const file of ['compose.yaml', 'search.yaml']) {
+    const content = read(`examples/redis/${file}`).replace(/^#.*\n/, '')
+    assert.ok(read('docs/tutorials/fault-search.md').includes(`${file}\n${content}`), file)
+  }
+})

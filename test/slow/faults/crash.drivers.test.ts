@@ -1,0 +1,101 @@
+/** Power cuts and resets of virtual machines on another host than the command, and faults that programs must not notice. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { after, test, type TestContext } from 'node:test'
+import { writeFiles } from '../../daemon/up.ts'
+import { vmDriver } from '../../support/drivers.ts'
+import { scratchFolder } from '../../support/scratch-folder.ts'
+import { clientOf, inside, meshOf, refused, remove, show, succeeded, until } from '../../support/world.ts'
+
+const lab = await meshOf('h1', 'h2')
+after(() => lab[Symbol.asyncDispose]())
+const home = lab.host('h1')
+const net = clientOf(home).violin('net')
+const sh = async (name: string, script: string) =>
+  (await inside(home, `net/${name}`, 'sh', '-ec', script)).trim()
+const states = async () =>
+  (await show(home, 'net')).entities.map(({ state, faults }) => (faults?.isCrashed ? 'crashed' : state))
+
+/** Returns a function that repeats `up`. */
+async function up(t: TestContext, hosts: Record<string, object>) {
+  const input = JSON.stringify({ name: 'net', lans: { l: { subnet: '10.0.0.0/24' } }, hosts })
+  const again = async () => succeeded(await home.runViolin(['up', '-'], { input }))
+  t.after(() => remove(home, 'net'))
+  await again()
+  return again
+}
+
+const kept = { lan: 'l', on: 'h2', driver: vmDriver, keep: true, writeback: 'linux', command: 'httpd -f' }
+
+test('a crash loses only unsynced writes, and lasts until `resume`', async (t) => {
+  const again = await up(t, {
+    a: kept,
+    b: kept,
+    c: { lan: 'l', driver: 'netns' },
+    d: { ...kept, keep: false }
+  })
+  await sh('a', 'echo synced >/root/synced; sync; echo lost >/root/lost')
+  await home.violin(
+    'cp',
+    join(writeFiles(scratchFolder(t), { file: 'copied' }), 'file'),
+    'net/a:/root/copied'
+  )
+  // None of these syncs the disk.
+  await sh('a', 'sleep 4')
+  await net.logs('a')
+  await net.kill('a')
+  assert.equal(
+    await home.violin('fault', 'crash', 'net/a,b'),
+    'the power of a is cut\nthe power of b is cut\n'
+  )
+  assert.match((await again()).stderr, /the power of a is cut: violin fault resume net\/a/)
+  assert.deepEqual(await states(), ['crashed', 'crashed', 'running', 'running'])
+  await net.resume('a')
+  assert.equal(await sh('a', 'cat /root/synced /root/copied /root/lost 2>/dev/null || :'), 'synced\ncopied')
+  await net.heal()
+  await until('all machines', states, (all) => all.every((state) => state === 'running'))
+  assert.deepEqual(await net.failures(), [])
+  refused(await home.runViolin(['fault', 'crash', 'net/c']), /c shares the page cache of its host/)
+  refused(await home.runViolin(['fault', 'crash', 'net/d']), /d has its files only in memory/)
+})
+
+test('a machine that resets itself boots again at once', async (t) => {
+  await up(t, { a: kept })
+  const bootOf = async () =>
+    (await home.runViolin(['exec', 'net/a', '--', 'cat', '/proc/sys/kernel/random/boot_id'])).stdout
+  const first = await bootOf()
+  await home.runViolin(['exec', 'net/a', '--', 'reboot', '-f'])
+  await until('the next boot', bootOf, (id) => id !== '' && id !== first, 25_000)
+  assert.deepEqual(
+    (await net.failures()).map(({ machine }) => machine),
+    ['a']
+  )
+})
+
+test('a shell with job control does not notice a pause', async (t) => {
+  await home.violin('settings', 'set', 'shareUsr', 'true')
+  const command = ['bash', '-c', 'set -m; sleep 9999 & fg %1; touch /tmp/noticed; sleep 9999']
+  await up(t, { a: { lan: 'l', on: 'h1', driver: 'netns', usr: 'host', command } })
+  for (let round = 0; round < 20; round++) {
+    await net.pause('a')
+    await net.resume('a')
+  }
+  assert.equal(await sh('a', 'ls /tmp'), '')
+})
+
+test('each side of a partition reaches its own holder of an address', async (t) => {
+  const machine = { lan: 'l', driver: 'netns' }
+  const server = { ...machine, command: 'httpd -f -h /tmp', run: 'hostname >/tmp/hostname' }
+  await up(t, {
+    s1: { ...server, on: 'h1' },
+    s2: { ...server, on: 'h2' },
+    c1: { ...machine, on: 'h2' },
+    c2: { ...machine, on: 'h1' }
+  })
+  const holderFor = (client: string) => sh(client, 'timeout 5 wget -qO- http://10.0.0.200/hostname')
+  await net.partition(['s1', 'c1'], ['s2', 'c2'])
+  await sh('s1', 'ip addr add 10.0.0.200/24 dev eth0')
+  assert.equal(await holderFor('c1'), 's1')
+  await sh('s2', 'ip addr add 10.0.0.200/24 dev eth0; arping -U -c 2 -I eth0 10.0.0.200')
+  assert.deepEqual([await holderFor('c1'), await holderFor('c2')], ['s1', 's2'])
+})
