@@ -784,7 +784,7 @@ export class Entities {
       case 'running':
         run.warnings = warnings.map((text) => redactOutput(text, run.spec.env))
         if (run.runningSince !== null) return this.#options.onChange(this.#status(entry))
-        if (!run.checks.booted(run.isRestored)) return
+        if (!run.checks.booted(run.isRestored || run.machine.hasContinued === true)) return
         run.runningSince = performance.now()
         run.outputWarnings = run.output.warnings(entry.health?.status.program)
         // A program may have failed until `run:` or another machine was ready.

@@ -153,6 +153,8 @@ export interface Machine {
   readonly layer?: Layer | undefined
   /** Process id of its first process, from which criu can save all programs; null or absent: that is not possible. */
   readonly firstProcess?: number | null
+  /** Its programs have moved here with their memory, so they were ready before. */
+  readonly hasContinued?: boolean
   /**
    * Serves one session over a stream of session frames (core/base/session.ts), after its `open` frame. Ends the stream
    * with `exit` or `failed`.

@@ -101,7 +101,9 @@ try_pause() {
     read_clock
     [ "$violin_now" -le "$end" ] || return
   done
-  signal_all STOP
+  # In a stopped process, a second signal would stay pending, and criu could not save it.
+  # shellcheck disable=SC2046 # Splits the ids.
+  kill -s STOP $(list_processes TtZX) 2>/dev/null
   [ -z "$(list_processes TtDZX)" ] && [ -e "/proc/$id/exe" ] && report paused
 }
 

@@ -26,6 +26,18 @@ afterEach(() => net.heal())
 const fetchFrom = async (client: string, place: string, asker = home) =>
   (await exec(asker, `net/${client}`, 'timeout', '1', 'wget', '-qO-', `http://${place}/name`)).stdout.trim()
 const fromC = (...places: string[]) => Promise.all(places.map((place) => fetchFrom('c', place)))
+
+/** Waits for the expected answers, because ARP and a resumed server need time. No other place may answer, even once. */
+async function assertAnswers(ask: () => Promise<string[]>, expected: readonly string[]): Promise<void> {
+  const seen: string[][] = []
+  const askAndNote = async () => seen[seen.push(await ask()) - 1] ?? []
+  await until('the answers', askAndNote, (names) => names.join() === expected.join())
+  assert.deepEqual(
+    seen.filter((names) => names.some((name, at) => name !== '' && name !== expected[at])),
+    []
+  )
+}
+
 const descriptions = async () => (await net.faults()).map(({ description }) => description)
 
 test('each fault is listed, survives `up`, and can be healed alone', async () => {
@@ -43,9 +55,9 @@ test('each fault is listed, survives `up`, and can be healed alone', async () =>
     await home.violin('fault', 'list', 'net'),
     new RegExp(`${id} +partition.*\\npause-s +the program`)
   )
-  assert.deepEqual(await fromC('db1', 'db2', 's'), ['', '', ''])
+  await assertAnswers(() => fromC('db1', 'db2', 's'), ['', '', ''])
   await pause.heal()
-  assert.deepEqual(await fromC('db1', 'db2', 's'), ['', '', 's'])
+  await assertAnswers(() => fromC('db1', 'db2', 's'), ['', '', 's'])
   await net.kill('db')
   await home.violin('fault', 'heal', 'net', id)
   await home.violin('fault', 'heal', 'net', 'kill-db2')
@@ -55,7 +67,7 @@ test('each fault is listed, survives `up`, and can be healed alone', async () =>
 
 test('a partition of one port spares the others', async () => {
   await net.partition('c', ['db1', 's'], { port: 81 })
-  assert.deepEqual(await fromC('db1:81', 's:81', 'db1', 's', 'db2:81'), ['', '', 'db1', 's', 'db2'])
+  await assertAnswers(() => fromC('db1:81', 's:81', 'db1', 's', 'db2:81'), ['', '', 'db1', 's', 'db2'])
 })
 
 test('a delay limits the rate of one port', async () => {
@@ -83,28 +95,27 @@ test('each side of a partition reaches its own holder of an added MAC', async ()
   const claimAt = (name: string) => inside(home, `net/${name}`, 'sh', '-ec', `${claim}; ${ignore}; ${routes}`)
   const holders = () => Promise.all(['c', 'd'].map((client) => fetchFrom(client, '10.0.0.200')))
   await claimAt('db1')
-  assert.deepEqual(await holders(), ['', 'db1'])
+  await assertAnswers(holders, ['', 'db1'])
   await claimAt('s')
-  await until('both holders', holders, (names) => names.join() === 's,db1')
-  assert.deepEqual(await holders(), ['s', 'db1'])
+  await assertAnswers(holders, ['s', 'db1'])
   await inside(home, 'net/db1', 'ip', 'link', 'del', 'v')
   await net.heal()
-  assert.deepEqual(await holders(), ['s', 's'])
+  await assertAnswers(holders, ['s', 's'])
   // A MAC that moves during a partition is found after it.
   await net.partition('s', 'others')
   await inside(home, 'net/s', 'ip', 'link', 'del', 'v')
   await claimAt('db1')
   await net.heal()
-  assert.deepEqual(await holders(), ['db1', 'db1'])
+  await assertAnswers(holders, ['db1', 'db1'])
   await inside(home, 'net/db1', 'ip', 'link', 'del', 'v')
 })
 
 test('the hosts end faults after their time, and log that', async () => {
-  await home.violin('fault', 'partition', 'net', 'c', 'db1', '--for', '3s')
-  await net.pause('db2', { for: '3s' })
+  await home.violin('fault', 'partition', 'net', 'c', 'db1', '--for', '6s')
+  await net.pause('db2', { for: '6s' })
   await net.kill('s')
   await net.pause('s', { for: '1s' })
-  assert.deepEqual(await fromC('db1', 'db2'), ['', ''])
+  await assertAnswers(() => fromC('db1', 'db2'), ['', ''])
   await until(
     'both servers',
     () => fromC('db1', 'db2'),

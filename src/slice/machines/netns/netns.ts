@@ -77,6 +77,7 @@ export const startNetns: StartMachine = (setup) => new NetnsMachine(setup)
 
 class NetnsMachine extends BaseMachine implements Machine {
   layer: JailLayer | undefined
+  hasContinued = false
   readonly #setup: MachineSetup
   readonly #nics: JailNics
   #env: Record<string, string> = {}
@@ -334,7 +335,8 @@ class NetnsMachine extends BaseMachine implements Machine {
       if (problem === '' || !isFiltered) up()
       await finishRestore(jail, memory)
       this.#hasProgram = problem === '' && program !== null
-      if (problem === '') return [...earlyWarnings]
+      this.hasContinued = problem === ''
+      if (this.hasContinued) return [...earlyWarnings]
     }
     const warnings = await this.#runScript(jail, 'start', entity.start ?? '')
     events.output('service', Buffer.from(warnings))
