@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { buffer } from 'node:stream/consumers'
 import { readTar } from '#archive/tar.ts'
 import { tarEnd, tarHeader, tarPadding } from '#archive/write-tar.ts'
+import { parseEntries } from '#client/lab-folder/listing.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseProgramReport } from '#core/status/program.ts'
 import { parseCompose } from '#importer/formats/compose/compose.ts'
@@ -13,7 +14,10 @@ import { bytesOf, type Target, text } from '../target.ts'
 
 const composeFiles: Target = {
   name: 'Compose file',
-  enters: ['importer/formats/compose/compose.ts parseCompose'],
+  enters: [
+    'importer/formats/compose/compose.ts parseCompose',
+    'importer/formats/compose/files.ts parseComposeYaml'
+  ],
   form: 'text',
   samples: [bytesOf('x-a: &a { image: redis }\nservices:\n  web:\n    <<: *a\n    ports: ["80:80"]\n')],
   maxBytes: 4_096,
@@ -96,4 +100,24 @@ const sharedFolders: Target = {
   }
 }
 
-export const applications: readonly Target[] = [composeFiles, variables, programReports, sharedFolders]
+const listings: Target = {
+  name: 'listing of a mirrored folder',
+  enters: ['client/lab-folder/listing.ts parseEntries'],
+  form: 'text',
+  samples: [bytesOf('0 0 81a4 12 1700000000 2023-11-14 22:13:20.000000000 +0000 7 ./a b\n')],
+  maxBytes: 1_024,
+  weight: 1,
+  decode(bytes) {
+    const entries = [...parseEntries(text(bytes)).values()]
+    assert.ok(entries.every(({ mode, size, uid, gid }) => [mode, size, uid, gid].every((one) => one >= 0)))
+    return entries.length > 0
+  }
+}
+
+export const applications: readonly Target[] = [
+  composeFiles,
+  variables,
+  programReports,
+  sharedFolders,
+  listings
+]

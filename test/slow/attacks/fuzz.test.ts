@@ -70,7 +70,9 @@ const own = new Set([
   'core/class/roster.ts parseRoster',
   'core/networks/mapped-routes.ts parseOwnRoutes',
   'core/base/text-file.ts decodeSpreadsheetText',
-  'core/faults/machine-faults.ts parseClockOffset',
+  'core/faults/kinds.ts parseFault',
+  'core/files/former-roots.ts parseFormerRoot',
+  'core/spec/tmpfs.ts parseTmpfs',
   'core/spec/memory.ts parseMemoryMiB',
   'core/base/duration.ts parseDurationMs'
 ])

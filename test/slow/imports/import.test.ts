@@ -392,7 +392,7 @@ test('shutdown scripts run, and /shared is in sync after `save`, `stop`, `apply`
 test('/shared and the lab follow each other without a command, also across a restart of the daemon', async () => {
   const folder = lay('live', { 'lab.conf': 'a[0]=A\n', 'shared/say.sh': 'echo first\n' })
   const copiers = (): Promise<number[]> =>
-    Promise.resolve(workload(home).filter((pid) => argumentsOf(pid).at(-2) === folder))
+    Promise.resolve(workload(home).filter((pid) => argumentsOf(pid).at(-3) === folder))
   const said = (): Promise<string> => readFile(join(folder, 'shared/said'), 'utf8').catch(() => '')
   const say = async (word: string): Promise<void> => {
     lay('live', { 'shared/say.sh': `echo ${word}\n` })
@@ -426,7 +426,7 @@ test('/shared goes with a moved lab and a moved machine, and not to the lab of a
   assert.match((await home.runViolin(['down', 'roam'])).stderr, /is gone; if you moved it: violin up/)
   await apply(moved, ...options)
   await apply(second, ...options)
-  const copier = workload(home).filter((pid) => argumentsOf(pid).at(-2) === second)
+  const copier = workload(home).filter((pid) => argumentsOf(pid).at(-3) === second)
   for (const pid of copier) process.kill(pid, 'SIGKILL')
   await inside(home, 'roam/a', 'touch', '/shared/two')
   const [machine] = (await show(home, 'roam')).entities

@@ -23,7 +23,7 @@ writeFileSync(join(folder, 'lab.conf'), 'a[0]=A\n')
 
 /** Ends the process that copies /shared, so that only the next command can save the new file. */
 async function writeUnsaved(name: string): Promise<void> {
-  const copiers = (): number[] => workload(home).filter((pid) => argumentsOf(pid).at(-2) === folder)
+  const copiers = (): number[] => workload(home).filter((pid) => argumentsOf(pid).at(-3) === folder)
   for (const pid of copiers()) process.kill(pid, 'SIGKILL')
   await inside(home, 'last/a', 'touch', `/shared/${name}`)
   assert.deepEqual([copiers(), readdirSync(shared).includes(name)], [[], false])
