@@ -6,10 +6,12 @@
 #include <dlfcn.h>
 #include <elf.h>
 #include <errno.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <string.h>
 #include <sys/uio.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 /* Of this file, so that a test notices a library that was compiled from another one. */
@@ -20,6 +22,7 @@ enum { PTRACE_CONT = 7, PTRACE_SYSEMU = 31, PTRACE_SYSEMU_SINGLESTEP = 32, PTRAC
 
 static long (*libc_ptrace)(int request, ...);
 static pid_t (*libc_waitpid)(pid_t pid, int *status, int options);
+static int (*libc_timer_gettime)(timer_t timer, struct itimerspec *left);
 static int (*libc_chown)(const char *path, uid_t user, gid_t group);
 static int (*libc_fchown)(int fd, uid_t user, gid_t group);
 /* The host's kernel reads only the size that it needs. One buffer is enough: these kernels trace with one thread. */
@@ -31,6 +34,7 @@ __attribute__((constructor)) static void find_functions(void)
 {
     libc_ptrace = dlsym(RTLD_NEXT, "ptrace");
     libc_waitpid = dlsym(RTLD_NEXT, "waitpid");
+    libc_timer_gettime = dlsym(RTLD_NEXT, "timer_gettime");
     libc_chown = dlsym(RTLD_NEXT, "chown");
     libc_fchown = dlsym(RTLD_NEXT, "fchown");
 }
@@ -78,6 +82,24 @@ pid_t waitpid(pid_t pid, int *status, int options)
     /* A new process can get the same id, and the kernel expects its first SIGSTOP. */
     if (result == pid)
         resumed.pid = 0;
+    return result;
+}
+
+/*
+ * Repeats a lost timer interrupt. The idle kernel sleeps only while its timer runs, and otherwise polls it until the interrupt
+ * arrives. If that was lost, the time of the guest stands still for ever. An early interrupt does no harm.
+ */
+int timer_gettime(timer_t timer, struct itimerspec *left)
+{
+    enum { max_polls = 1000 };
+    static int polls;
+    int result = libc_timer_gettime(timer, left);
+    bool has_expired = result == 0 && left->it_value.tv_sec == 0 && left->it_value.tv_nsec == 0;
+    polls = has_expired ? polls + 1 : 0;
+    if (polls == max_polls) {
+        polls = 0;
+        raise(SIGALRM);
+    }
     return result;
 }
 
