@@ -97,7 +97,8 @@ test('gives up on a registry that ignores ranges and always cuts a layer', async
 })
 
 test('continues an interrupted download in the next pull', async (t) => {
-  const { registry, pull } = await world(t)
+  // With a second layer, the refusal of that one could end the pull before any byte of the large one is stored.
+  const { registry, pull } = await world(t, { layers: [await layerOf([['large', randomBytes(300_000)]])] })
   registry.cuts = 1
   registry.statusAfterCut = 403
   await assert.rejects(pull(), /has no public image/)
