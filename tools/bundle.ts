@@ -194,6 +194,7 @@ async function bundleDashboard(): Promise<string[]> {
     legalComments: 'none',
     jsx: 'automatic',
     jsxImportSource: 'preact',
+    alias: { 'csv-parse/sync': 'csv-parse/browser/esm/sync' },
     outdir: folder,
     metafile: true,
     logLevel: 'warning'

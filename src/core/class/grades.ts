@@ -1,5 +1,5 @@
 /** The grades of a class as a table for spreadsheets. Pure. */
-import { formatCsv, splitCsv } from '../base/csv.ts'
+import { formatCsv } from '../base/csv.ts'
 import type { CheckReport } from '../spec/check.ts'
 import type { Student } from './class.ts'
 import type { NewResult } from './results.ts'
@@ -28,15 +28,4 @@ export function formatGrades(grades: readonly Grade[], delimiter: string): strin
   ])
   const headings = ['id', 'name', 'copy', 'points', 'max points', ...checks, 'note']
   return `\ufeff${formatCsv([headings, ...rows], delimiter)}`
-}
-
-/** Returns the copies that have points in an earlier table, and fewer or none in `grades`. */
-export function lostGrades(earlier: string, grades: readonly Grade[]): string[] {
-  const graded = new Map(grades.map(({ student, report }) => [student.copy, report?.points]))
-  const delimiter = /^\ufeff?id([,;\t])name\1copy\1points\1/.exec(earlier)?.[1]
-  if (delimiter === undefined) return []
-  const [, ...rows] = splitCsv(earlier, delimiter)
-  return rows.flatMap(({ cells: [, , copy = '', points = ''] }) =>
-    points === '' || (graded.get(copy) ?? -1) >= Number(points.replace(',', '.')) ? [] : copy
-  )
 }

@@ -13,7 +13,7 @@ import {
   parseLinkParameter
 } from '#core/spec/link.ts'
 import { type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
-import { maxTraceFileBytes, parseTraceFile } from '#core/spec/link/trace-file.ts'
+import { maxTraceFileBytes, parseTraceFile } from '#topology/links/trace-file.ts'
 import { Action } from '../base/action.tsx'
 import type { LinkChange as LinkRequest } from '../state/actions.ts'
 import { Command } from './parts.tsx'

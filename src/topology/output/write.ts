@@ -5,7 +5,7 @@ import { defaultDriver } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { cutOf, formatConditions, type LinkSettings } from '#core/spec/link.ts'
 import type { LinkConditions } from '#core/spec/link/conditions.ts'
-import { formatTraceFile } from '#core/spec/link/trace-file.ts'
+import { formatTraceFile } from '../links/trace-file.ts'
 import type {
   EntityKind,
   SharedFolder,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { formatMoment, momentOf } from '#client/base/moment.ts'
 import { chooseResult, type Result, type ResultChoice } from '#core/class/results.ts'
-import { parseRoster } from '#core/class/roster.ts'
+import { parseRoster } from '#class/roster-file.ts'
 
 const rows = [
   ['check', 6, 10],

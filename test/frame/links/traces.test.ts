@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeTrace } from '#core/spec/link/trace.ts'
-import { parseTraceFile } from '#core/spec/link/trace-file.ts'
+import { parseTraceFile } from '#topology/links/trace-file.ts'
 import type { Trace } from '#frame/links/settings.ts'
 import { Random } from '../../../sim/random.ts'
 import { delayOf, TestLink, timesOf } from './link.ts'

@@ -15,7 +15,7 @@ import {
   parseLinkParameter
 } from '#core/spec/link.ts'
 import { isTraceData } from '#core/spec/link/trace.ts'
-import { formatTraceFile, parseTraceFile } from '#core/spec/link/trace-file.ts'
+import { formatTraceFile, parseTraceFile } from '#topology/links/trace-file.ts'
 import { MalformedDataError } from '#core/base/cbor.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { parseBinds } from '#importer/formats/containerlab/binds.ts'
@@ -259,7 +259,7 @@ const words: Target = {
 
 const traces: Target = {
   name: 'trace of a link, as a file or packed',
-  enters: ['core/spec/link/trace-file.ts parseTraceFile', 'core/spec/link/trace.ts decodeTrace'],
+  enters: ['topology/links/trace-file.ts parseTraceFile', 'core/spec/link/trace.ts decodeTrace'],
   form: 'text',
   samples: ['1\n1\n40\n', 'time,rate,delay,loss\n0,1.5,20,0\n2,0,30ms,1\n', 'ADCuC'].map(bytesOf),
   maxBytes: 256,

@@ -67,7 +67,7 @@ const own = new Set([
   'daemon/membership/founding.ts parseEndpoints',
   'daemon/membership/founding.ts parseListen',
   'core/run/kernel-settings/refusals.ts parseProbe',
-  'core/class/roster.ts parseRoster',
+  'class/roster-file.ts parseRoster',
   'core/networks/mapped-routes.ts parseOwnRoutes',
   'core/base/text-file.ts decodeSpreadsheetText',
   'core/faults/kinds.ts parseFault',

@@ -14,9 +14,9 @@ import {
   selfSignedCertificate
 } from '#web/class/certificate.ts'
 import { LinkFiles } from '#class/link-files.ts'
-import { splitCsv } from '#core/base/csv.ts'
+import { splitCsv } from '#topology/csv.ts'
 import { enrol } from '#core/class/enrol.ts'
-import { parseRoster } from '#core/class/roster.ts'
+import { parseRoster } from '#class/roster-file.ts'
 import { fileNeeds } from '../../../support/abilities.ts'
 import { type Bench, json, program, refused, startBench } from '../../violin.ts'
 import { classOf, consoleOf, openSocket, send } from '../../../web/class/classroom.ts'
@@ -71,11 +71,13 @@ describe('the commands for links', () => {
     refused(await bench.violin(['class', 'links', 'mail']), 2, /no address yet; .*--address/)
     const file = join(bench.dir, 'links.csv')
     await bench.violin(['class', 'links', 'mail', '--address', 'lab.example.edu', '-o', file])
-    const rows = splitCsv(await readFile(file, 'utf8'), ';').map(({ cells }) => cells)
+    const text = await readFile(file, 'utf8')
+    assert.match(text, /^\ufeff/)
+    const rows = splitCsv(text, ';').map(({ cells }) => cells)
     assert.deepEqual(
       rows.map((cells) => cells.slice(0, 3)),
       [
-        ['\ufeffstudent', 'name', 'email'],
+        ['student', 'name', 'email'],
         ['s1', 'Núñez; Ana', 'ana@example.edu'],
         ['s2', "'=Bob", '']
       ]

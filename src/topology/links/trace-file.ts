@@ -1,8 +1,7 @@
 /** Reads and writes the files of traces: the format of Mahimahi, and CSV of time, rate, delay and loss. */
-import { splitCsv } from '../../base/csv.ts'
-import { ViolinError } from '../../base/errors.ts'
-import { decodeText } from '../../base/text-file.ts'
-import { linkParameters, readQuantity, type Unit } from './parameters.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { decodeText } from '#core/base/text-file.ts'
+import { linkParameters, readQuantity, type Unit } from '#core/spec/link/parameters.ts'
 import {
   decodeTrace,
   encodeTrace,
@@ -11,7 +10,8 @@ import {
   maxTraceBytes,
   maxTraceMs,
   type Timeline
-} from './trace.ts'
+} from '#core/spec/link/trace.ts'
+import { splitCsv } from '../csv.ts'
 
 export const maxTraceFileBytes: number = 64 * 1024 * 1024
 
@@ -119,22 +119,34 @@ function readPackets(text: string, fail: Failure): Timeline {
   return { periodMs, timesMs, packets }
 }
 
+/** Yields the index of the line and the cells of each row. */
+function* rowsOf(
+  lines: readonly (readonly [number, string])[],
+  separator: string,
+  fail: Failure
+): Generator<readonly [number, readonly string[]]> {
+  for (const { line, cells, hasOpenQuote } of splitCsv(lines.map(([, text]) => text).join('\n'), separator)) {
+    const index = lines[line - 1]?.[0] as number
+    if (hasOpenQuote) throw fail(index, 'a cell does not end with its quote', 'remove the quotes')
+    yield [index, cells.map((cell) => cell.trim())]
+  }
+}
+
 function readRows(text: string, fail: Failure, doubts: Doubts): Timeline {
   const lines = linesOf(text)
-  const [headerIndex, header] = lines.next().value as readonly [number, string]
-  const separator = /[;\t]/.exec(header)?.[0] ?? ','
+    .take(maxTraceBytes + 2)
+    .toArray()
+  const separator = /[;\t]/.exec(lines[0]?.[1] ?? '')?.[0] ?? ','
   if (separator === ',') doubts.marks.add('.')
-  const cellsOf = (line: string): string[] =>
-    (splitCsv(line, separator)[0]?.cells ?? []).map((cell) => cell.trim())
-  const titles = cellsOf(header)
+  const rows = rowsOf(lines, separator, fail)
+  const [headerIndex, titles] = rows.next().value as readonly [number, readonly string[]]
   const width = titles.findLastIndex((title) => title !== '') + 1
   const heads = readHeader(titles, (problem) => fail(headerIndex, problem, headerRemedy))
   doubts.ignored.push(
     ...new Set(titles.slice(0, width).filter((_, at) => heads.every((head) => head.at !== at)))
   )
   const times = heads.find(({ name }) => name === 'time')?.values as number[]
-  for (const [index, line] of lines) {
-    const cells = cellsOf(line)
+  for (const [index, cells] of rows) {
     if (separator === ',' && heads.some(({ at }) => cells[at]?.includes(',')))
       throw fail(index, 'a number has a comma', 'write decimals with a point, and no separator of thousands')
     if (cells.slice(width).some((cell) => cell !== ''))
@@ -153,7 +165,6 @@ function readRows(text: string, fail: Failure, doubts: Doubts): Timeline {
     }
     if ((times.at(-1) as number) <= (times.at(-2) ?? -1))
       throw fail(index, 'the time is not at least 1 ms after the one before', 'sort the rows, or remove one')
-    if (times.length > maxTraceBytes) break
   }
   if (times.length === 0) throw fail(headerIndex, 'no row follows the header', 'add rows')
   const timesMs = times.map((ms) => ms - (times[0] as number))

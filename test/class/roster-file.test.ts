@@ -4,7 +4,8 @@ import { isName } from '#core/base/name.ts'
 import { maxStudents, type Student } from '#core/class/class.ts'
 import { enrol } from '#core/class/enrol.ts'
 import { formatGrades } from '#core/class/grades.ts'
-import { parseRoster, type Roster } from '#core/class/roster.ts'
+import { parseRoster } from '#class/roster-file.ts'
+import type { Roster } from '#core/class/roster.ts'
 import type { CheckReport } from '#core/spec/check.ts'
 
 const read = (text: string | Uint8Array): Roster => parseRoster(Buffer.from(text), 'roster.csv')
@@ -140,4 +141,14 @@ test('many headings do not multiply the cells of short rows', () => {
   const { rows } = read(`name,${numbered(16_000).join()},host\n${numbered(1_000).join('\n')}`)
   assert.equal(rows.length, 1_000)
   assert.ok(rows.every(({ cells, host }) => cells.size <= 256 && host === null))
+})
+
+test('spaces around quotes and empty cells between tabs change no column', () => {
+  const names = (text: string): unknown => read(text).rows.map(({ name, key }) => [name, key])
+  assert.deepEqual(names('id, name, x\n7, "Doe, Jane" ,1\n'), [['Doe, Jane', '7']])
+  assert.deepEqual(names('id\tx\tname\n\t\tJane\n8\t\t"Joe"\n'), [
+    ['Jane', 'Jane'],
+    ['Joe', '8']
+  ])
+  assert.throws(() => read('name\n"Jane\nDoe"\n\n"Joe" Doe\n'), /roster.csv:5: a quote is not closed/)
 })
