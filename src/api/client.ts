@@ -16,7 +16,6 @@ import type { Topology } from '#core/spec/spec.ts'
 import type { Service } from './contract.ts'
 import type { About, Progress } from './results.ts'
 import { cancellable } from './cancellable.ts'
-import type { ChosenForms } from './folder-forms.ts'
 import {
   type Method,
   encodeBody,
@@ -87,27 +86,18 @@ export function connectApi(
       : (request: unknown, signal?: AbortSignal) => unary(daemon, method, request, signal)
   const entries = (Object.keys(methods) as Method[]).map((method) => [method, call(method)] as const)
   const plain = Object.fromEntries(entries) as unknown as Omit<Service, 'session'>
-  const upload = async (topology: Topology, update: boolean = false): Promise<ChosenForms> => {
-    const chosen = await (
-      await import('./folder-forms.ts')
-    ).chooseFolderForms(plain, await adapt(topology), update)
-    return {
-      ...chosen,
-      topology: await (await import('./file-upload.ts')).uploadFiles(plain, chosen.topology)
-    }
+  const upload = async (topology: Topology): Promise<Topology> => {
+    const { chooseFolderForms } = await import('./folder-forms.ts')
+    const { uploadFiles } = await import('./file-upload.ts')
+    return uploadFiles(plain, await chooseFolderForms(plain, await adapt(topology)))
   }
   return {
     ...plain,
     about: async (request) => checkRelease(daemon, await plain.about(request)),
-    plan: async (request) => {
-      const { topology, notes } = await upload(request.topology, request.update)
-      const plan = await plain.plan({ ...request, topology })
-      return notes.length === 0 ? plan : { ...plan, notes: [...(plan.notes ?? []), ...notes] }
-    },
+    plan: async (request) => plain.plan({ ...request, topology: await upload(request.topology) }),
     apply: (request) =>
       cancellable(async function* ({ signal }) {
-        const { topology, notes } = await upload(request.topology, request.update)
-        for (const note of notes) yield { kind: 'warning', text: note } as const
+        const topology = await upload(request.topology)
         yield* rowsOf(daemon, 'apply', { ...request, topology }, signal) as AsyncIterable<Progress>
       }),
     session: (request) => assertRecent(daemon).then(() => openSession(daemon, request))

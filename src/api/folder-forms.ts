@@ -1,39 +1,30 @@
 /**
- * Chooses the form in which the folders of `shared:` reach the daemon. A host's copy is named after its form, so a folder that
- * runs as single files stays so while it is unchanged. An archive would restart its machines without the files that they wrote.
+ * Chooses the form in which the folders of `shared:` reach the daemon. A folder on the disk becomes an archive, and one that a
+ * program or a page supplies has single files. A host's copy is named after its form, so an unchanged folder stays in the form in
+ * which it runs. The other one would restart its machines without the files that they wrote.
  */
 import { buffer } from 'node:stream/consumers'
 import { readTar } from '#archive/tar.ts'
 import { type ErrorCode, ViolinError } from '#core/base/errors.ts'
-import { type FolderEntry, type ListedFiles, listFiles } from '#core/files/folder-entries.ts'
+import { type FolderEntry, listFiles } from '#core/files/folder-entries.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { EntityFile, FolderArchive, SharedFolder, Topology } from '#core/spec/spec.ts'
 import { isEntityPath, maxFileCount } from '#core/spec/stored-files.ts'
 import type { Service } from './contract.ts'
 import { digestOf } from './digest.ts'
 
-type Queries = Pick<Service, 'topology' | 'show'>
+type Queries = Pick<Service, 'topology'>
 
 /** The errors of a VIOLIN that is new, belongs to others, or has files that this host lacks. */
 const noTopology: readonly ErrorCode[] = ['unknown-violin', 'ambiguous-name', 'not-owner', 'refused']
 
-export interface ChosenForms {
-  readonly topology: Topology
-  /** A sentence for each folder that is not sent as it is. */
-  readonly notes: readonly string[]
-}
-
-/** With `update`, a folder whose links run as copies gets its links, except during an upgrade. Throws ViolinError. */
-export async function chooseFolderForms(
-  service: Queries,
-  topology: Topology,
-  update: boolean
-): Promise<ChosenForms> {
+/** Throws ViolinError. */
+export async function chooseFolderForms(service: Queries, topology: Topology): Promise<Topology> {
   // An archive without data is one that the VIOLIN has already.
   const packed = foldersOf(topology).filter(
     ({ archive }) => archive !== undefined && (archive.data.length > 0 || archive.read !== undefined)
   )
-  if (packed.length === 0) return { topology, notes: [] }
+  if (packed.length === 0) return topology
   const running = await service.topology({ name: topology.name }).catch((error: unknown) => {
     if (error instanceof ViolinError && noTopology.includes(error.code)) return null
     throw error
@@ -41,21 +32,13 @@ export async function chooseFolderForms(
   const present = foldersOf(running)
   const presentArchives = new Set(present.filter(({ archive }) => archive !== undefined).map(keyOf))
   const undecided = packed.filter((folder) => !presentArchives.has(keyOf(folder)))
-  if (undecided.length === 0) return { topology, notes: [] }
-  const notes: string[] = []
+  if (undecided.length === 0) return topology
   const listed = new Map<string, readonly EntityFile[]>()
   for (const [key, mounts] of Map.groupBy(undecided, keyOf)) {
     const { source, archive } = mounts[0] as Required<SharedFolder>
     const asFiles = present.filter((folder) => folder.source === source && folder.archive === undefined)
     const list = asFiles.length === 0 ? null : await listArchive(archive, mounts.length)
-    const isUnchanged = list !== null && asFiles.some(({ files }) => hasSameContents(files, list.files))
-    if (!isUnchanged) continue
-    if (list.copiedLinks > 0 && update && !(await awaitsRenewal(service, topology))) continue
-    listed.set(key, list.files)
-    if (list.copiedLinks > 0)
-      notes.push(
-        `the shared folder ${source} keeps copies of its links from an earlier release; \`violin up --update\` sends the links, which restarts its machines`
-      )
+    if (list !== null && asFiles.some(({ files }) => hasSameContents(files, list))) listed.set(key, list)
   }
   const entities = topology.entities.map((entity) => {
     const shared = entity.shared?.map((folder) => {
@@ -64,11 +47,7 @@ export async function chooseFolderForms(
     })
     return shared === undefined ? entity : { ...entity, shared }
   })
-  return { topology: { ...topology, entities }, notes }
-}
-
-async function awaitsRenewal(service: Queries, { name }: Topology): Promise<boolean> {
-  return (await service.show({ name })).olderSlices !== undefined
+  return { ...topology, entities }
 }
 
 function foldersOf(topology: Topology | null): SharedFolder[] {
@@ -80,7 +59,10 @@ function keyOf({ source, archive }: SharedFolder): string {
 }
 
 /** Returns an archive as single files; null: these cannot express it for so many mounts. */
-async function listArchive({ data, read }: FolderArchive, mounts: number): Promise<ListedFiles | null> {
+async function listArchive(
+  { data, read }: FolderArchive,
+  mounts: number
+): Promise<readonly EntityFile[] | null> {
   const entries: FolderEntry[] = []
   for await (const { kind, name: path, target, mode, body } of readTar(
     ReadableStream.from(read?.() ?? [data])
@@ -88,10 +70,9 @@ async function listArchive({ data, read }: FolderArchive, mounts: number): Promi
     if (kind === 'link') entries.push({ kind, path, target })
     if (kind === 'file') entries.push({ kind, path, mode, data: await buffer(body) })
   }
-  const list = listFiles(entries)
-  const fits =
-    list.files.length * mounts <= maxFileCount && list.files.every(({ path }) => isEntityPath(path))
-  return fits && list.omittedLinks === 0 ? list : null
+  const { files, omittedLinks } = listFiles(entries)
+  const fits = files.length * mounts <= maxFileCount && files.every(({ path }) => isEntityPath(path))
+  return fits && omittedLinks === 0 ? files : null
 }
 
 function hasSameContents(one: readonly EntityFile[], other: readonly EntityFile[]): boolean {

@@ -46,7 +46,6 @@ export function linkedPath(path: string, target: string): string | null {
 export interface ListedFiles {
   /** Sorted. A link to a file of the folder is a copy of that file. */
   readonly files: readonly EntityFile[]
-  readonly copiedLinks: number
   /** The links to anything else, which `files` lacks. */
   readonly omittedLinks: number
 }
@@ -55,16 +54,13 @@ export interface ListedFiles {
 export function listFiles(entries: readonly FolderEntry[]): ListedFiles {
   const byPath = new Map<string | null, FolderEntry>(entries.map((entry) => [entry.path, entry]))
   const files: EntityFile[] = []
-  let copiedLinks = 0
   let omittedLinks = 0
   for (const entry of entries) {
     let end: FolderEntry | undefined = entry
     for (let hops = 0; end?.kind === 'link' && hops < maxLinkHops; hops++)
       end = byPath.get(linkedPath(end.path, end.target))
     if (end?.kind === 'file') files.push({ path: `/${entry.path}`, mode: end.mode, data: end.data })
-    if (entry.kind !== 'link') continue
-    if (end?.kind === 'file') copiedLinks++
-    else omittedLinks++
+    else if (entry.kind === 'link') omittedLinks++
   }
-  return { files: files.toSorted((a, b) => (a.path < b.path ? -1 : 1)), copiedLinks, omittedLinks }
+  return { files: files.toSorted((a, b) => (a.path < b.path ? -1 : 1)), omittedLinks }
 }

@@ -6,6 +6,7 @@ import type { Service } from '#api/contract.ts'
 import { ignoring, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { mirroredVolumesOf } from '#core/files/mirrored-volumes.ts'
+import { formerVolumesOf } from '#core/records/format/volume-variable.ts'
 import { boundFoldersOf, isBindFolder } from '#core/spec/binds.ts'
 import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
 import {
@@ -24,7 +25,6 @@ import { Placing, type PlacingOptions } from '#importer/formats/compose/placing.
 import { isBelow } from '../../base/user-file.ts'
 import { LocalFolder } from '../../lab-folder/local-folder.ts'
 import type { ConfirmOutside } from '../used-files.ts'
-import { formerVolumesOf } from './former-volumes.ts'
 import type { OpenProject } from './open.ts'
 
 /** What the daemon says about the project's VIOLIN. */

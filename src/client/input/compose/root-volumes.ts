@@ -1,13 +1,8 @@
-/** Release 0.6.0 kept the volumes of a service in its root or in shared folders. They become volumes only at the same path of that service. */
+/** A folder of a service becomes a volume only at the same path of that service. */
 import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
-import { parseJson } from '#core/base/json.ts'
-import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
-
-/** Returns the paths of such folders in a running service. */
-export function formerVolumesOf({ env }: TopologyEntity): string[] {
-  return Object.keys(Object(parseJson(env['VIOLIN_VOLUMES'] ?? '{}')) as object)
-}
+import { formerVolumesOf } from '#core/records/format/volume-variable.ts'
+import type { Topology } from '#core/spec/spec.ts'
 
 /** Throws ViolinError `refused` if a service would start without the files of such a folder. */
 export function assertFormerVolumesStay(running: Topology | null, next: Topology): void {
