@@ -22,7 +22,8 @@ import type { Column } from './table.ts'
 /** A line without `violin`, and how to try it. */
 type Command = readonly [line: string, attempt: Attempt]
 
-const oneOffProject = 'name: once\nservices: { a: { x-violin: { image: tiny, on: closed } } }'
+const oneOffProject =
+  'name: once\nservices: { a: { command: sleep 999, x-violin: { image: tiny, on: closed } } }'
 const ctrlC = '\u0003'
 const leaveConsole = '\u001D'
 
