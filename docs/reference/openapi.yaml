@@ -6802,6 +6802,14 @@ components:
               - from
               - to
             additionalProperties: false
+        counts:
+          type: object
+          propertyNames:
+            type: string
+          additionalProperties:
+            type: integer
+            minimum: 1
+            maximum: 5000
       required:
         - name
         - lans

@@ -1,12 +1,9 @@
 /** Serves the sessions that begin or end the fault of a machine, and ends a fault when its time is up. */
-import { addAbortListener } from 'node:events'
 import { type Duplex, Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
-import { printable } from '#core/base/printable.ts'
 import {
   assertFaultApplies,
-  type DiskFault,
   type FaultyPart,
   type MachineFault,
   machineFaultId,
@@ -17,34 +14,16 @@ import {
 import { waitsForPrograms } from '#core/status/reasons.ts'
 import { toolsOf } from '#images/layout.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
-import type { ProgramResult } from '#process/sessions/program-result.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
 import { runAfterPause } from './entity-session.ts'
-import { type EntityEntry, faultsOf, type MachineRun, reportProgram } from './entity-state.ts'
+import { type EntityEntry, faultsOf, type MachineRun } from './entity-state.ts'
+import { beginDiskFault } from './fault-disk.ts'
+import { awaitCue, cutPower, restorePower } from './fault-power.ts'
+import { assertNotCopied, failure, type FaultParts, scriptTimeoutMs, type Turn } from './fault-turn.ts'
 import { stepClockScript } from './machines/clock.ts'
-import type { Hold } from './machines/hold.ts'
 import { programScriptPath } from './machines/program-script.ts'
-import { diskFaultCommand } from './machines/virtual/disk-fault.ts'
-import { bindStoreName } from './shared-name.ts'
 
-const scriptTimeoutMs = 25_000
-const pollMs = 10
 const retryMs = 1_000
-const maxOutputLength = 200
-
-export interface FaultParts {
-  readonly hold: Hold
-  /** Cuts or restores the power of the machine, and returns before the machine has ended or booted. */
-  readonly setCrashed: (isCrashed: boolean) => void
-  /** Reports the status of the machine. */
-  readonly report: () => void
-}
-
-/** One request, with the time after which it fails. */
-interface Turn extends FaultParts {
-  readonly entry: EntityEntry
-  readonly late: AbortSignal
-}
 
 /** Returns the function that serves the session of a `FaultRequest`. */
 export function faultSession(
@@ -56,11 +35,36 @@ export function faultSession(
     stream.on('error', () => stream.destroy()).resume()
     // The wait for earlier faults counts, so that no fault begins after its caller has given up.
     const turn = { ...parts, entry, late: AbortSignal.timeout(scriptTimeoutMs) }
-    entry.lastFault = entry.lastFault
-      .then(() => change(turn, fault))
-      .then((faults) => sendOutput(stream, Readable.from([Buffer.from(JSON.stringify(faults))])))
-      .catch((error: unknown) => failSession(stream, error))
+    const fail = (error: unknown): void => failSession(stream, error)
+    const enqueue = (): void => {
+      entry.lastFault = entry.lastFault
+        .then(() => change(turn, fault))
+        .then((faults) => sendOutput(stream, Readable.from([Buffer.from(JSON.stringify(faults))])))
+        .catch(fail)
+    }
+    // A crash waits outside the queue, or two groups could wait for each other.
+    if (fault.action === 'crash') prepareCrash(turn, stream).then(enqueue, fail)
+    else enqueue()
   }
+}
+
+async function prepareCrash(turn: Turn, stream: Duplex): Promise<void> {
+  await turn.entry.lastFault
+  if (!turn.entry.isCrashed) assertNotCopied(turn, runFor(turn.entry, { action: 'crash' }).run)
+  await awaitCue(turn, stream)
+}
+
+/** Throws ViolinError if the machine cannot have the fault now. */
+function runFor(
+  { name, run, health, state, reason }: EntityEntry,
+  fault: MachineFault
+): { readonly run: MachineRun; readonly health: NonNullable<EntityEntry['health']> } {
+  // After a crash, the check of `ready:` may wait for machines that have further faults.
+  const isUp = state === 'running' || (state === 'booting' && waitsForPrograms(reason))
+  if (run === null || health === null || !isUp)
+    throw new ViolinError('not-running-here', `${name} is ${state}`, 'wait for it: violin wait')
+  assertFaultApplies(run.spec, health.status.program, fault)
+  return { run, health }
 }
 
 /** Returns the faults that the machine has afterwards. */
@@ -99,16 +103,12 @@ function healAfter(turn: Turn, part: FaultyPart, afterMs: number): NodeJS.Timeou
 
 async function apply(turn: Turn, fault: MachineFault): Promise<void> {
   const { entry } = turn
-  const { name, run, health, state, isCrashed } = entry
+  const { isCrashed } = entry
   const { action, offsetS = 0 } = fault
   if (isCrashed && action === 'resume') return restorePower(turn)
   // Its program has ended already.
   if (isCrashed && action !== 'clock' && action !== 'disk') return
-  // After a crash, the check of `ready:` may wait for machines that have further faults.
-  const isUp = state === 'running' || (state === 'booting' && waitsForPrograms(entry.reason))
-  if (run === null || health === null || !isUp)
-    throw new ViolinError('not-running-here', `${name} is ${state}`, 'wait for it: violin wait')
-  assertFaultApplies(run.spec, health.status.program, fault)
+  const { run, health } = runFor(entry, fault)
   if (action === 'crash') return cutPower(turn, run)
   if (action === 'disk') return changeDisk(turn, run, fault.disk)
   // The image's own shell can be dash, which cannot read the limit that marks the processes of the program.
@@ -124,31 +124,7 @@ async function apply(turn: Turn, fault: MachineFault): Promise<void> {
   if (result.status !== 0) throw failure(turn, action, result)
 }
 
-function assertNotCopied({ entry, hold }: Turn, run: MachineRun): void {
-  if (hold.isPaused(run) || hold.includes(entry))
-    throw new ViolinError('refused', `the files of ${entry.name} are being copied`, 'try again')
-}
-
-async function cutPower(turn: Turn, run: MachineRun): Promise<void> {
-  assertNotCopied(turn, run)
-  reportProgram(turn.entry)
-  turn.setCrashed(true)
-  await until(() => turn.entry.run !== run, turn.late)
-}
-
-async function restorePower({ entry, setCrashed, late }: Turn): Promise<void> {
-  setCrashed(false)
-  await until(() => !['pending', 'booting'].includes(entry.state) || waitsForPrograms(entry.reason), late)
-}
-
-async function changeDisk(turn: Turn, run: MachineRun, fault: DiskFault | undefined): Promise<void> {
-  const { entry } = turn
-  if (bindStoreName(run.spec) !== null)
-    throw new ViolinError(
-      'refused',
-      `${entry.name} mirrors folders of a lab`,
-      'choose a machine without `binds:`'
-    )
+async function changeDisk(turn: Turn, run: MachineRun, fault: MachineFault['disk']): Promise<void> {
   if (run.diskFault?.mode === 'failing' && fault?.mode !== 'failing') {
     // After write errors, Linux does not use a file system again until it is mounted anew.
     await cutPower(turn, run)
@@ -157,49 +133,6 @@ async function changeDisk(turn: Turn, run: MachineRun, fault: DiskFault | undefi
   }
   await run.diskFault?.end()
   if (fault !== undefined) await beginDiskFault(turn, run, fault)
-}
-
-async function beginDiskFault(turn: Turn, run: MachineRun, fault: DiskFault): Promise<void> {
-  assertNotCopied(turn, run)
-  const begun = Promise.withResolvers<null>()
-  const healed = Promise.withResolvers<string>()
-  const abort = new AbortController()
-  const reply = (): Promise<string> => {
-    begun.resolve(null)
-    return healed.promise
-  }
-  const argv = diskFaultCommand(run.spec, fault)
-  const session = runAfterPause(turn.entry, turn.hold, run, argv, { signal: abort.signal, reply })
-  const end = async (): Promise<void> => {
-    using _limit = setTimeout(() => abort.abort(), scriptTimeoutMs)
-    healed.resolve('\n')
-    await session.catch(() => undefined)
-    delete run.diskFault
-  }
-  run.diskFault = { ...fault, end }
-  try {
-    using _limit = addAbortListener(turn.late, () => abort.abort())
-    const result = await Promise.race([begun.promise, session])
-    if (result !== null) throw failure(turn, 'disk', result)
-  } catch (error: unknown) {
-    delete run.diskFault
-    throw error
-  }
-}
-
-function failure({ entry, late }: Turn, action: string, { stderr }: ProgramResult): ViolinError {
-  const reason = late.aborted
-    ? `no answer within ${scriptTimeoutMs / 1_000} s`
-    : printable(stderr.trim(), maxOutputLength) || 'it was interrupted'
-  return new ViolinError(
-    'refused',
-    `\`${action}\` failed in ${entry.name}: ${reason}`,
-    'see `violin show`, and try again'
-  )
-}
-
-async function until(isReached: () => boolean, late: AbortSignal): Promise<void> {
-  while (!isReached() && !late.aborted) await sleep(pollMs)
 }
 
 /** Busybox sets only whole seconds, so this waits until the stepped clock would show one. */

@@ -4,10 +4,8 @@ import type { PathRule } from '#core/spec/path-rules.ts'
 import type { PlacedEntity } from './entities.ts'
 import type { Path, Source } from './yaml/source.ts'
 
-/** The names of the entities that each entry of a topology file creates. */
-export type Copies = ReadonlyMap<string, readonly string[]>
-
-export function copiesOf(entities: readonly PlacedEntity[]): Copies {
+/** Returns the names of the entities that each entry of a topology file creates. */
+function copiesOf(entities: readonly PlacedEntity[]): ReadonlyMap<string, readonly string[]> {
   const entries = Map.groupBy(entities, ({ path }) => String(path[1]))
   return new Map(Array.from(entries, ([name, copies]) => [name, copies.map(({ entity }) => entity.name)]))
 }

@@ -2,6 +2,7 @@
  * Reads the hosts and routers of a topology file: their settings, machines and vNICs.
  */
 import { withoutValue } from '#core/base/secrets.ts'
+import { copyNames } from '#core/layout/counts.ts'
 import { fromFields } from '#core/base/fields.ts'
 import { defaultDriver, type DriverName, driverTraits, isNamespace } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
@@ -249,7 +250,7 @@ function expandNames(
       'omit `ip:` and `ipv6:`; each gets the next free address'
     )
   }
-  return Array.from({ length: count }, (_, index) => `${base}${index + 1}`)
+  return copyNames(base, count)
 }
 
 function readNics(

@@ -9,7 +9,7 @@ import { tinyImage } from '#core/spec/image.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
 import { closestMatch } from '#core/base/suggest.ts'
 import type { Topology, TopologyLan } from '#core/spec/spec.ts'
-import { type Copies, copiesOf, readDelays } from './delays.ts'
+import { readDelays } from './delays.ts'
 import { type LanWords, lanWords, violinWords } from '#core/spec/words.ts'
 import { checkAddresses, checkGateways, withoutPrefixes } from './addresses.ts'
 import { readChecks } from './checks/read.ts'
@@ -45,8 +45,6 @@ export interface ParseOptions extends FileAccess {
   readonly errorAt?: ErrorAt
   /** Gets the input of each machine. */
   readonly onInputs?: (inputs: ReadonlyMap<string, MachineInput>) => void
-  /** Gets the names of the copies of each `count:`. */
-  readonly onCopies?: (copies: Copies) => void
 }
 
 /** Reads a topology file. Throws ViolinError `topology-invalid` with file:line:column. */
@@ -77,11 +75,13 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
   checkBridges(source, entities)
   checkPorts(source, entities)
   const words = readWords(source, [], violinWords, file)
+  const counts = countsOf(file)
   const topology: Topology = {
     name: file.name,
     lans,
     entities: entities.map(({ entity }) => entity),
     ...words,
+    ...(Object.keys(counts).length > 0 && { counts }),
     ...(words.delays && { delays: readDelays(source, words.delays, lans, entities) })
   }
   for (const { entity, path } of entities) checkNat(source, topology, entity, path)
@@ -90,8 +90,12 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
   checkNetworking(source, topology, ({ name }) => paths.get(name) as Path)
   const checks = readChecks(source, file.checks ?? {}, [...paths.keys()])
   options.onInputs?.(inputsOf(source.value(), machines))
-  options.onCopies?.(copiesOf(entities))
   return checks.length === 0 ? topology : { ...topology, checks }
+}
+
+function countsOf({ hosts, routers }: TopologyFile): Record<string, number> {
+  const entries = Object.entries({ ...hosts, ...routers })
+  return Object.fromEntries(entries.flatMap(([name, entry]) => (entry?.count ? [[name, entry.count]] : [])))
 }
 
 function withDefaults(file: TopologyFile, { driver, keep }: ParseOptions): TopologyFile {

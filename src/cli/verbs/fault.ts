@@ -101,7 +101,7 @@ const injections: Readonly<Record<FaultKind, Command>> = {
   pause: faultCommand(
     'pause',
     'Pause the program of a machine',
-    'Stops the program of a machine and its descendants with SIGSTOP, until `violin fault resume`. The kernel of the machine keeps answering.'
+    'Stops the program of a machine and its descendants without a signal, until `violin fault resume`. The kernel of the machine keeps answering.'
   ),
   kill: faultCommand(
     'kill',

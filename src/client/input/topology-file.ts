@@ -468,11 +468,9 @@ export function readTopologyAndFiles(
   }
   const defaults = declaredVariables(openSource(text, path, readFile))
   const variables = new Map([...(settings.variables ?? [])].filter(([name]) => defaults.has(name)))
-  let copies: ReadTopology['copies'] = new Map()
-  const onCopies: ParseOptions['onCopies'] = (found) => (copies = found)
   const access = { ...beside, readFile, onFiles }
-  const topology = parseTopology(text, { ...settings, ...access, file: path, variables, onCopies })
-  return { topology, copies, variables: new Map([...defaults, ...variables]) }
+  const topology = parseTopology(text, { ...settings, ...access, file: path, variables })
+  return { topology, variables: new Map([...defaults, ...variables]) }
 }
 
 /** Returns the variable that gives the VIOLIN of a topology file this name, if there is one. Throws ViolinError. */

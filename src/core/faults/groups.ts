@@ -1,4 +1,5 @@
 /** Expands the names in the groups of a fault to those of single machines. */
+import { copyNames } from '../layout/counts.ts'
 import { type Aliases, aliasesOf } from '../spec/aliases.ts'
 import { isService } from '../spec/service-words.ts'
 import type { SpecEntity } from '../spec/spec.ts'
@@ -12,6 +13,7 @@ type Machine = Aliases &
 export interface Named {
   readonly entities: readonly Machine[]
   readonly lans: readonly { readonly name: string }[]
+  readonly counts?: Readonly<Record<string, number>>
 }
 
 /** The names of vLANs stay, and so do unknown names. */
@@ -35,18 +37,20 @@ export function soleName(named: Named, machine: string): string {
   return replicasOf(named, machine).length > 1 ? `${machine}-1` : machine
 }
 
-/** Returns the replicas of a service, or the copies of a `count:`; undefined: the name stands for itself. */
-function machinesNamed(named: Named, name: string): string[] | undefined {
-  const { entities, lans } = named
+/** Returns the replicas of a service, the copies of a `count:`, or the services with an alias; undefined: the name stands for itself. */
+export function machinesNamed(named: Named, name: string): string[] | undefined {
+  const { entities, lans, counts = {} } = named
   const replicas = replicasOf(named, name)
   if (replicas.length > 0) return replicas
   if ([...entities, ...lans].some((one) => one.name === name)) return undefined
   const [, service = ''] = /^(.+)-1$/.exec(name) ?? []
   if (replicasOf(named, service).length > 0) return [service]
-  const copies = entities.filter(
-    (one) => one.name.startsWith(name) && /^[1-9]\d*$/.test(one.name.slice(name.length))
-  )
-  return copies.length > 0 ? copies.map((one) => one.name) : undefined
+  const count = Object.hasOwn(counts, name) ? (counts[name] as number) : 0
+  const names = new Set(copyNames(name, count))
+  const copies = entities.filter((one) => names.has(one.name))
+  const machines =
+    count > 0 ? copies : entities.filter((one) => isService(one) && aliasesOf(one).includes(name))
+  return machines.length > 0 ? machines.map((one) => one.name) : undefined
 }
 
 /** The first replica has the name of its service, and the others have it as an alias. */

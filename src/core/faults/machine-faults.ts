@@ -42,7 +42,10 @@ export interface MachineFaults {
   readonly endsAt?: Readonly<Partial<Record<FaultyPart, number>>>
 }
 
-/** A request of a daemon to the slice of a machine. The standard output of the session is the machine's faults as JSON. */
+/**
+ * A request of a daemon to the slice of a machine. The standard output of the session is the machine's faults as JSON. Before a
+ * crash, the slice prints an empty line and waits for input.
+ */
 export interface FaultRequest {
   readonly violin: string
   readonly entity: string

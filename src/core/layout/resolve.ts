@@ -4,6 +4,7 @@
  */
 import { lansOf } from '../spec/lan-index.ts'
 import type { Quality } from './placement/best-places.ts'
+import { resolveCounts } from './counts.ts'
 import { fromFields } from '../base/fields.ts'
 import { findByName } from '../base/find-by-name.ts'
 import { driverTraits, isMachine, isNamespace } from '../spec/drivers.ts'
@@ -123,8 +124,6 @@ export function resolveTopology(
       pickWords(entityWords, entity)
     )
   })
-  const rendezvous =
-    topology.rendezvous ?? topology.entities.find(({ multicast }) => multicast !== undefined)?.name
   const offers = previous?.offers?.filter(({ lan }) => lans.some(({ name }) => name === lan)) ?? []
   return fromFields<Spec, ViolinWords>(
     {
@@ -135,8 +134,18 @@ export function resolveTopology(
       checkpoints: previous?.checkpoints,
       unknown: undefined
     },
-    { ...pickWords(violinWords, topology), ...(rendezvous === undefined ? {} : { rendezvous }) }
+    resolveWords(topology, previous)
   )
+}
+
+function resolveWords(topology: Topology, previous: Spec | null): ViolinWords {
+  const rendezvous =
+    topology.rendezvous ?? topology.entities.find(({ multicast }) => multicast !== undefined)?.name
+  return {
+    ...pickWords(violinWords, topology),
+    ...resolveCounts(topology, previous),
+    ...(rendezvous === undefined ? {} : { rendezvous })
+  }
 }
 
 /** A failure would only repeat on another host with the same kept files, so such a machine moves only if its host is lost. */

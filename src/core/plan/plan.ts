@@ -262,7 +262,10 @@ export function replacesAll(changes: readonly Change[], mayRestart: ReadonlySet<
 function violinChanges(before: Spec | null, after: Spec): Change[] {
   const base = { what: 'violin' as const, name: after.name, hosts: [] }
   if (before === null) return [{ ...base, kind: 'add', why: 'new' }]
-  const words = changedFields(before, after).filter((field) => field !== 'lans' && field !== 'entities')
+  // A new `count:` shows in the steps of the entities.
+  const words = changedFields(before, after).filter(
+    (field) => !['lans', 'entities', 'counts'].includes(field)
+  )
   if (words.length === 0) return []
   return [
     {

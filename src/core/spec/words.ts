@@ -60,6 +60,8 @@ export interface ViolinWords {
   readonly delays?: readonly PathRule[]
   /** The partitions and delays of `violin fault`, oldest first. */
   readonly faults?: readonly PathRule[]
+  /** The `count:` of each entry that has one. */
+  readonly counts?: Readonly<Record<string, number>>
 }
 
 export const violinWords: Words<ViolinWords> = {
@@ -102,6 +104,12 @@ export const violinWords: Words<ViolinWords> = {
     type: { kind: 'list', of: { kind: 'map', words: faultWords }, max: maxPathRules },
     isDerived: true,
     format: recordFormats.pathRules
+  },
+  counts: {
+    type: { kind: 'named', of: integer(1, specLimits.entities), max: specLimits.entities },
+    isDerived: true,
+    // Only commands read it, so a host can ignore it.
+    format: recordFormats.extensibleRecords
   }
 }
 

@@ -24,6 +24,7 @@ import {
   networkStateScript,
   packRunScript
 } from '#slice/machines/netns/memory.ts'
+import { untraceScript } from '#slice/machines/program-script.ts'
 import { freezeMachine } from '../slices/frozen-machine.ts'
 import type { FrozenMachinesParts } from './frozen-machines.ts'
 import { machineRequest, openMachineStream, receive, serveMachineStream } from './machine-streams.ts'
@@ -132,7 +133,8 @@ export class MachineMemory {
       throw new ViolinError('refused', 'its memory cannot be saved', 'its programs start again')
     // The next host may have TAPs, which get the default discipline.
     const qdisc = await readFile('/proc/sys/net/core/default_qdisc', 'utf8').catch(() => 'pfifo_fast')
-    await runInside(networkStateScript(tools, qdisc.trim()), archiveNames.network)
+    const script = `${untraceScript(entity)}\n${networkStateScript(tools, qdisc.trim())}`
+    await runInside(script, archiveNames.network)
     const frozen = await freezeMachine({ slice: slice.pid, user: slice.user, first: firstProcess }, folder)
     let hasMoved = false
     try {

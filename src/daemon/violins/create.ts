@@ -78,7 +78,7 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
   const trash = new TrashCommands({ ...needs, self, changes, entityChanges, dryRuns })
   const jetways = new Jetways({ changes, statuses, peers })
   const sessions = new Sessions(needs, () => settings.limits)
-  const sessionParts = { host, records, peers, violins, statuses, sessions }
+  const sessionParts = { host, records, mesh, peers, violins, statuses, sessions }
   const pathFaults = new PathFaults({ changes, statuses, peers, records, violins })
   const api: Editing['api'] = {
     choosePorts: ({ name, ports }) => topologies.choosePorts(name, ports),

@@ -1,4 +1,5 @@
 /** Begins and ends the faults of single machines, by a session with the slice that runs each. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
 import type { Request } from '#api/methods.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -17,7 +18,7 @@ import {
 } from '#core/faults/machine-faults.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import { type ProgramResult, readResult } from '#process/sessions/program-result.ts'
+import { type ProgramResult, readResult, type RunOptions } from '#process/sessions/program-result.ts'
 import { machineFaults } from '#slice/status.ts'
 import { entityState } from '../status/show.ts'
 import { entityNamed, sessionHost, type SessionParts } from './open-session.ts'
@@ -25,7 +26,12 @@ import { entityNamed, sessionHost, type SessionParts } from './open-session.ts'
 /** Longer than the time that the slice gives the machine. */
 const faultTimeoutMs = 30_000
 
-/** Throws the first ViolinError after all hosts have answered; the other machines then have the fault. */
+interface Place {
+  readonly entity: string
+  readonly host: HostId
+}
+
+/** Throws the first ViolinError after all hosts have answered; the other machines then have the fault, unless it is a crash. */
 export async function machineFault(
   parts: SessionParts,
   { violin: name, entity: group, ...fault }: Request<'machineFault'>
@@ -36,17 +42,44 @@ export async function machineFault(
   if (names.length === 0)
     throw new ViolinError('usage', `${violin.name} has no other vHosts`, 'name machines')
   for (const one of names) assertMachineAllows(entityNamed(violin, one), fault)
-  // With this done first, the requests leave together.
   const places = await Promise.all(
-    names.map(async (one) => [one, await sessionHost(parts, violin, one)] as const)
+    names.map(async (entity) => ({ entity, host: await sessionHost(parts, violin, entity) }))
   )
-  const requests = places.map(async ([one, host]) => ({
-    name: one,
-    faults: await sendFault(parts, violin, host, one, fault)
-  }))
+  const requests =
+    fault.action === 'crash'
+      ? sendTogether(parts, violin, places, fault)
+      : places.map((place) => sendFault(parts, violin, place, fault))
   await Promise.allSettled(requests)
-  const machines = await Promise.all(requests)
-  return { faults: machines[0]?.faults ?? {}, machines }
+  const results = await Promise.all(requests)
+  const machines = results.map((faults, index) => ({ name: names[index] as string, faults }))
+  return { faults: results[0] ?? {}, machines }
+}
+
+/** Tells the slices to begin when all of them are ready, so that the signals arrive at one instant. If one refuses, none begins. */
+function sendTogether(
+  parts: SessionParts,
+  violin: ViolinView,
+  places: readonly Place[],
+  fault: MachineFault
+): Promise<MachineFaults>[] {
+  const delayTo = ({ host }: Place): number => (parts.mesh.rttMs(host) ?? 0) / 2
+  const sessions = places.map((place) => ({ place, ready: Promise.withResolvers<unknown>() }))
+  const longestDelay = Promise.all(sessions.map(({ ready }) => ready.promise)).then(() =>
+    Math.max(...places.map(delayTo))
+  )
+  longestDelay.catch(() => undefined)
+  return sessions.map(({ place, ready }) => {
+    let hasReplied = false
+    const request = sendFault(parts, violin, place, fault, async () => {
+      if (hasReplied) return null
+      hasReplied = true
+      ready.resolve(null)
+      await sleep(Math.max(0, (await longestDelay) - delayTo(place)))
+      return '\n'
+    })
+    request.then(ready.resolve, ready.reject)
+    return request
+  })
 }
 
 function assertComplete({ action, offsetS, disk, forMs }: MachineFault): void {
@@ -79,7 +112,7 @@ export async function healMachines(
   const silent = new Set(states.flatMap(({ state, host }) => (state === 'unreachable' ? (host ?? []) : [])))
   const failures: unknown[] = []
   const heal = (host: HostId, entity: string, fault: MachineFault): Promise<unknown> =>
-    sendFault(parts, violin, host, entity, fault).catch((error: unknown) => {
+    sendFault(parts, violin, { entity, host }, fault).catch((error: unknown) => {
       const { code } = errorData(error)
       if (code === 'nobody-reachable') silent.add(host)
       // The end of a machine has ended its faults.
@@ -102,14 +135,14 @@ export async function healMachines(
 async function sendFault(
   { host: own, peers, sessions }: SessionParts,
   violin: ViolinView,
-  host: HostId,
-  entity: string,
-  fault: MachineFault
+  { entity, host }: Place,
+  fault: MachineFault,
+  reply?: RunOptions['reply']
 ): Promise<MachineFaults> {
   const exchange = async (): Promise<ProgramResult> => {
     if (host !== own.identity.id) await peers.connect(host)
     const stream = await sessions.open(violin.id, host, { violin: violin.name, entity, fault })
-    return readResult(stream, { signal: answerTimeout(faultTimeoutMs) })
+    return readResult(stream, { signal: answerTimeout(faultTimeoutMs), ...(reply && { reply }) })
   }
   const answer = await exchange().catch((error: unknown) => {
     if (error instanceof ViolinError && !['nobody-reachable', 'timeout'].includes(error.code)) throw error

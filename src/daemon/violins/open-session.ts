@@ -6,6 +6,7 @@ import type { HostId } from '#core/base/ids.ts'
 import type { CaptureRequest, FreezeRequest, SessionRequest } from '#core/base/session.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import type { Mesh } from '#mesh/contract.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -17,6 +18,7 @@ import { isService } from '#core/spec/service-words.ts'
 export type SessionParts = Parameters<typeof findRunningHost>[0] & {
   readonly host: Host
   readonly records: Records
+  readonly mesh: Pick<Mesh, 'rttMs'>
   readonly peers: Peers
   readonly violins: Violins
   readonly sessions: Sessions

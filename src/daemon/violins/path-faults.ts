@@ -47,7 +47,7 @@ export class PathFaults {
       const lacks = lackOfRules([rule])
       const lack = await findPreviousRelease(this.#parts, current, current.holders, lacks ?? '')
       if (lack !== null && lacks !== null) throw new ViolinError('refused', lack.detail, lack.remedy)
-      const anyMac = lack === null && isPartition(rule) && spec.admit === undefined
+      const anyMac = lack === null && isPartition(rule)
       return withFault(spec, { ...rule, ...(anyMac && { anyMac }) })
     }
     const violin = await changes.change(name, edit, 'operator')

@@ -11,8 +11,8 @@ const maxErrorBytes = 1_024
 export interface RunOptions {
   /** The time-out. It ends the session. */
   readonly signal: AbortSignal
-  /** Returns the input for each output of the program. Absent: the program gets no input. */
-  readonly reply?: () => Promise<string>
+  /** Returns the input for each output of the program; null: none. Absent: the program gets no input. */
+  readonly reply?: () => Promise<string | null>
 }
 
 export interface ProgramResult {
@@ -35,8 +35,8 @@ export async function readResult(stream: Duplex, { signal, reply }: RunOptions):
     if (type === sessionFrameType.stderr) errors = Buffer.concat([errors, payload]).subarray(0, maxErrorBytes)
     if (type !== sessionFrameType.stdout) return
     chunks.push(Buffer.from(payload))
-    if (reply !== undefined)
-      stream.write(encodeSessionFrame(sessionFrameType.stdin, Buffer.from(await reply())))
+    const input = (await reply?.()) ?? null
+    if (input !== null) stream.write(encodeSessionFrame(sessionFrameType.stdin, Buffer.from(input)))
   }
   if (reply === undefined) stream.write(encodeSessionFrame(sessionFrameType.stdinEnd, new Uint8Array()))
   const status = await readSession(addAbortSignal(signal, stream), collect).catch((error: unknown) => {

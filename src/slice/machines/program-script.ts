@@ -10,6 +10,7 @@ import { provenSeconds } from '#core/status/program.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsOf } from '#images/layout.ts'
 import { readShellFile } from '#process/shell-file.ts'
+import { threadHolderFile } from './hold-threads.ts'
 import { launchFunction } from './launch.ts'
 import { nameServerFile } from './name-server.ts'
 
@@ -28,8 +29,10 @@ const pollMs = 100
 export const failingStatus = 75
 
 export const pidPath = '/run/violin/program.pid'
-/** Exists while the program is to stay paused. */
+/** Exists while the program is to stay paused. It has content if signals have stopped a process. */
 export const pausedPath = '/run/violin/program.paused'
+/** The ids of the processes that hold the paused program. */
+const holdersPath = '/run/violin/program.holders'
 export const healthPath = '/run/violin/health'
 /** Empty during the start, then perhaps `judged`, and at last `stopped`. */
 const phasePath = '/run/violin/program.phase'
@@ -37,6 +40,11 @@ const phasePath = '/run/violin/program.phase'
 /** Returns the path of {@link programScript} in a machine. */
 export function programScriptPath(entity: Pick<SpecEntity, 'driver'>): string {
   return isNamespace(entity) ? '/run/violin/program' : '/violin/program'
+}
+
+/** Returns the script that prepares a paused program for criu. */
+export function untraceScript(entity: Pick<SpecEntity, 'driver'>): string {
+  return `[ ! -s ${holdersPath} ] || ${programScriptPath(entity)} untrace >/dev/null`
 }
 
 /** `unless-ended`: as `on-failure`, but not after SIGINT or SIGTERM. */
@@ -77,6 +85,8 @@ export function programScript(entity: SpecEntity, program: ImageProgram): string
     violin_state_file: statePath,
     violin_phase_file: phasePath,
     violin_paused_file: pausedPath,
+    violin_holder: threadHolderFile(entity).path,
+    violin_holders_file: holdersPath,
     violin_killed_file: '/run/violin/program.killed',
     violin_reports: reportsPath,
     violin_stable_seconds: stableSeconds,

@@ -7,6 +7,7 @@
 : "${violin_output:?}" "${violin_pid_file:?}" "${violin_state_file:?}" "${violin_phase_file:?}" "${violin_reports:?}"
 : "${violin_stable_seconds:?}" "${violin_max_pause_seconds:?}" "${violin_paused_file:?}" "${violin_killed_file:?}"
 : "${violin_max_restarts?}" "${violin_stop_polls:?}" "${violin_grace_polls:?}" "${violin_poll_us:?}" "${violin_early_end_us:?}"
+: "${violin_holder:?}" "${violin_holders_file:?}"
 
 # Overwrites the file in place, which also works on a full disk.
 report() {
@@ -93,8 +94,25 @@ try_pause() {
     [ "$state" = paused ] || [ "$state" = killed ]
     return
   fi
-  # A parent stops before its children and continues after them, so that no shell takes the pause for job control. A process
-  # that waits in the kernel stops before its next instruction.
+  while running=$(list_processes tZX) && [ -n "$running" ]; do
+    # shellcheck disable=SC2086 # Splits the ids.
+    holder=$("$violin_holder" $running </dev/null 2>/dev/null)
+    # A host can forbid ptrace(2), and a process can have another tracer.
+    if [ -z "$holder" ]; then
+      stop_by_signals || return
+      break
+    fi
+    echo "$holder" >>"$violin_holders_file"
+    read_clock
+    [ "$violin_now" -le "$end" ] || return
+  done
+  [ -e "/proc/$id/exe" ] && report paused
+}
+
+# A parent stops before its children and continues after them, so that no shell takes the pause for job control. A process that
+# waits in the kernel stops before its next instruction.
+stop_by_signals() {
+  echo signals >"$violin_paused_file"
   while running=$(list_processes TtDZX top) && [ -n "$running" ]; do
     # shellcheck disable=SC2086 # Splits the ids.
     kill -s STOP $running 2>/dev/null
@@ -104,8 +122,17 @@ try_pause() {
   # In a stopped process, a second signal would stay pending, and criu could not save it.
   # shellcheck disable=SC2046 # Splits the ids.
   kill -s STOP $(list_processes TtZX) 2>/dev/null
-  [ -z "$(list_processes TtDZX)" ] && [ -e "/proc/$id/exe" ] && report paused
+  [ -z "$(list_processes TtDZX)" ]
 }
+
+end_holders() {
+  [ -s "$violin_holders_file" ] || return 0
+  # shellcheck disable=SC2046 # Splits the ids.
+  kill -s KILL $("$violin_tools/cat" "$violin_holders_file") 2>/dev/null
+  : >"$violin_holders_file"
+}
+
+has_stop_signals() { [ -s "$violin_paused_file" ]; }
 
 try_kill() {
   signal_all KILL
@@ -195,23 +222,41 @@ case $1 in
     exit
     ;;
   pause)
-    : >"$violin_paused_file" && repeat try_pause
+    : >>"$violin_paused_file" && repeat try_pause
     exit
+    ;;
+  untrace)
+    # The program stays paused. Criu cannot save a process that has a tracer.
+    read_state
+    echo signals >"$violin_paused_file"
+    # shellcheck disable=SC2046 # Splits the ids.
+    kill -s STOP $(list_processes TZX) 2>/dev/null
+    end_holders
+    tries=0
+    while [ -n "$(list_processes TDZX)" ] && [ $((tries += 1)) -le "$violin_stop_polls" ]; do
+      "$violin_tools/usleep" "$violin_poll_us"
+    done
+    exit 0
     ;;
   kill)
     : >"$violin_killed_file" && repeat try_kill
     exit
     ;;
   resume)
+    needs_signal=false
+    ! has_stop_signals || needs_signal=true
     "$violin_tools/rm" -f "$violin_paused_file" "$violin_killed_file"
+    # The program may end as soon as it continues, and that report must be the later one.
+    trap end_holders EXIT
     repeat try_resume
-    signal_all CONT
+    ! "$needs_signal" || signal_all CONT
     exit 0
     ;;
   stop)
     echo stopped >"$violin_phase_file"
     read -r id <"$violin_pid_file" && kill -s "$violin_stop_signal" "$id" || exit 0
-    [ ! -e "$violin_paused_file" ] || signal_all CONT
+    end_holders
+    ! has_stop_signals || signal_all CONT
     tries=0
     while [ -e "/proc/$id/exe" ] && [ $((tries += 1)) -le "$violin_grace_polls" ]; do
       "$violin_tools/usleep" "$violin_poll_us"
@@ -234,7 +279,7 @@ prepare
 : >"$violin_pid_file"
 : >"$violin_state_file"
 : >"$violin_phase_file"
-! has_fault || "$violin_tools/rm" -f "$violin_paused_file" "$violin_killed_file"
+! has_fault || "$violin_tools/rm" -f "$violin_paused_file" "$violin_killed_file" "$violin_holders_file"
 "$violin_tools/start-stop-daemon" -S -b -p "$violin_pid_file" -x "$0" -- watch || exit
 until read -r id <"$violin_pid_file" || has_ended; do "$violin_tools/usleep" 10000; done
 "$violin_tools/usleep" "$violin_early_end_us"

@@ -1,7 +1,7 @@
 /** Reads the steps of a scenario that inject faults. All functions throw ViolinError `topology-invalid`. */
 import { errorData } from '#core/base/errors.ts'
 import { closestMatch } from '#core/base/suggest.ts'
-import { allOthers, expandGroups, soleName } from '#core/faults/groups.ts'
+import { allOthers, expandGroups } from '#core/faults/groups.ts'
 import {
   definitionOf,
   type Fault,
@@ -12,13 +12,11 @@ import {
 } from '#core/faults/kinds.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { assertMachineAllows, type MachineFault } from '#core/faults/machine-faults.ts'
-import type { Copies } from '../delays.ts'
 import type { Path, Source } from '../yaml/source.ts'
 
 export interface NameScope {
   readonly source: Source
   readonly topology: Topology
-  readonly copies: Copies
 }
 
 export function isFaultKind(word: string): word is FaultKind {
@@ -49,7 +47,7 @@ export function readFault(
   const { groups: count, argument } = definitionOf(kind)
   const place = [...path, kind]
   const lists = count === 1 || !Array.isArray(step[kind]) ? [step[kind]] : (step[kind] as unknown[])
-  const groups = lists.map((group) => withCopies(scope, [group].flat().map(String)))
+  const groups = lists.map((group) => [group].flat().map(String))
   if (groups.length !== count || groups.some((names) => names.length === 0))
     throw source.errorAt(place, `\`${kind}:\` needs two groups`, 'write them as [[a, b], [c, d]]')
   const [machines = []] = groups.map((names, index) =>
@@ -67,11 +65,6 @@ export function readFault(
   return fault
 }
 
-/** The file says which machines are the copies of a `count:`. A host could only go by their names. */
-function withCopies({ topology, copies }: NameScope, names: readonly string[]): string[] {
-  return names.flatMap((name) => copies.get(name)?.map((copy) => soleName(topology, copy)) ?? name)
-}
-
 /** Returns the single machines for some names, and those of these vLANs. */
 export function readNames(
   scope: NameScope,
@@ -81,7 +74,7 @@ export function readNames(
 ): string[] {
   const { source, topology } = scope
   const known = [...topology.entities, ...lans].map(({ name }) => name)
-  const [all = []] = expandGroups(topology, [withCopies(scope, names)])
+  const [all = []] = expandGroups(topology, [names])
   const name = all.find((one) => !known.includes(one))
   if (name === undefined) return all
   const suggestion = closestMatch(name, [...known, allOthers])

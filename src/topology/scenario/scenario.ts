@@ -8,7 +8,6 @@ import { closestMatch } from '#core/base/suggest.ts'
 import { isName } from '#core/base/name.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { ReadFile } from '../local-files.ts'
-import type { Copies } from '../delays.ts'
 import { checkMachines, faultKeys, isFaultKind, readFault, readNames } from './fault-steps.ts'
 import { matrixWords } from './matrix.ts'
 import { withLinkSeeds } from './link-seeds.ts'
@@ -21,7 +20,7 @@ import { type Path, Source } from '../yaml/source.ts'
 import { replaceReferences } from '../variables.ts'
 import { fnv1a } from '#core/base/derive.ts'
 import { drawRounds, randomKinds } from '#core/faults/random-schedule.ts'
-import { soleName } from '#core/faults/groups.ts'
+import { machinesNamed, soleName } from '#core/faults/groups.ts'
 import { withLinuxWriteback } from '#core/faults/writeback.ts'
 import { type Drawn, stepsOf } from './random-steps.ts'
 import { checkOrder } from './step-order.ts'
@@ -164,7 +163,6 @@ export interface ScenarioOptions {
 
 export interface ReadTopology {
   readonly topology: Topology
-  readonly copies: Copies
   /** All variables of the topology file. */
   readonly variables: ReadonlyMap<string, string>
 }
@@ -201,14 +199,13 @@ export function parseScenario(yaml: string, options: ScenarioOptions): Scenario 
       'use letters a-z, digits and hyphens'
     )
   if (read === null) throw source.errorAt(['topology'], 'names no topology file', 'add its path')
-  const { copies } = read
   const topology = withLinuxWriteback(read.topology)
   const links = new LinkReader(
     source,
     options.readFile ?? readerOf(new Map(), 'no such file').readFile,
     options.onNote
   )
-  const scope = { source, topology, copies, links }
+  const scope = { source, topology, links }
   const { seed = 1 } = file
   const { steps, drawn } = readSteps(scope, file.steps, `${seed} ${options.repetition ?? 1}`)
   const env = Object.fromEntries(Object.entries(file.env ?? {}).map(([key, value]) => [key, String(value)]))
@@ -247,7 +244,6 @@ function parseTime(word: string): number | null {
 interface StepScope {
   readonly source: Source
   readonly topology: Topology
-  readonly copies: Copies
   readonly links: LinkReader
 }
 
@@ -377,7 +373,7 @@ function readAction(
   if (word === 'capture') return readCapture(source, topology, fileStep, path)
   if (isFaultKind(word)) return { kind: 'fault', fault: readFault(scope, word, fileStep, path) }
   const [written = '', nic] = (fileStep[word] as string).split(':')
-  const [only, second] = scope.copies.get(written) ?? []
+  const [only, second] = machinesNamed(topology, written) ?? []
   const entity = only !== undefined && second === undefined ? only : written
   const target = topology.entities.find(({ name }) => name === entity)
   if (target === undefined || (nic !== undefined && word !== 'link' && word !== 'queue')) {

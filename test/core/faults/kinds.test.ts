@@ -42,8 +42,9 @@ const host = (name: string, words = {}) => ({ name, kind: 'host' as const, nics:
 const service = { container: { service: {} } }
 const named = {
   lans: [{ name: 'l' }],
+  counts: { db: 2 },
   entities: [
-    ...['db1', 'db2', 'pc', 'pc-2'].map((name) => host(name)),
+    ...['db1', 'db2', 'db3', 'pc', 'pc-2'].map((name) => host(name)),
     host('web', service),
     host('web-2', { ...service, alias: 'web' }),
     host('r', { kind: 'router' })
@@ -58,7 +59,7 @@ test('a group can name a `count:`, replicas, and all others', () => {
     ).map(String)
   assert.deepEqual(expand('db', 'web'), ['db1,db2', 'web,web-2'])
   assert.deepEqual(expand('pc', soleName(named, 'web')), ['pc', 'web'])
-  assert.deepEqual(expand('db,web-1', 'others'), ['db1,db2,web', 'pc,pc-2,web-2'])
+  assert.deepEqual(expand('db,web-1', 'others'), ['db1,db2,web', 'db3,pc,pc-2,web-2'])
   assert.deepEqual(expand('l', 'others,nobody'), ['l', 'nobody'])
 })
 

@@ -153,7 +153,7 @@ steps:
     taken(() =>
       parseScenario(text(bytes), {
         file: 's.yaml',
-        readTopology: () => ({ topology: lab, copies: new Map(), variables: new Map() })
+        readTopology: () => ({ topology: lab, variables: new Map() })
       })
     )
 }

@@ -17,8 +17,8 @@ const states = async () =>
   (await show(home, 'net')).entities.map(({ state, faults }) => (faults?.isCrashed ? 'crashed' : state))
 
 /** Returns a function that repeats `up`. */
-async function up(t: TestContext, hosts: Record<string, object>) {
-  const input = JSON.stringify({ name: 'net', lans: { l: { subnet: '10.0.0.0/24' } }, hosts })
+async function up(t: TestContext, hosts: Record<string, object>, words: object = {}) {
+  const input = JSON.stringify({ name: 'net', lans: { l: { subnet: '10.0.0.0/24' } }, hosts, ...words })
   const again = async () => succeeded(await home.runViolin(['up', '-'], { input }))
   t.after(() => remove(home, 'net'))
   await again()
@@ -59,6 +59,19 @@ test('a crash loses only unsynced writes, and lasts until `resume`', async (t) =
   refused(await home.runViolin(['fault', 'crash', 'net/d']), /d has its files only in memory/)
 })
 
+test('no machine of a group crashes if one of them cannot', async (t) => {
+  const input = JSON.stringify({
+    name: 'net',
+    lans: { l: { subnet: '10.0.0.0/24' } },
+    hosts: { a: kept, booting: { ...kept, on: 'h1', run: 'sleep 999' } }
+  })
+  t.after(() => remove(home, 'net'))
+  succeeded(await home.runViolin(['up', '-', '--no-wait'], { input }))
+  await until('the first machine', states, (all) => all.join() === 'running,booting')
+  refused(await home.runViolin(['fault', 'crash', 'net/a,booting']), /booting is booting/)
+  assert.deepEqual(await states(), ['running', 'booting'])
+})
+
 test('a machine that resets itself boots again at once', async (t) => {
   await up(t, { a: kept })
   const bootOf = async () =>
@@ -81,6 +94,43 @@ test('a shell with job control does not notice a pause', async (t) => {
     await net.resume('a')
   }
   assert.equal(await sh('a', 'ls /tmp'), '')
+})
+
+for (const driver of ['netns', vmDriver])
+  test(`${driver}: a pause sends no signal, and loses none`, async (t) => {
+    const traps = ['CONT', 'USR1'].map((name) => `trap 'echo ${name} >>/tmp/signals' ${name}`)
+    const script = `${traps.join('; ')}; echo $$ >/tmp/id; while :; do sleep 0.1; date +%s%N >>/tmp/turns; done`
+    await up(t, { a: { lan: 'l', driver, command: ['sh', '-c', script] } })
+    await net.pause('a')
+    await sh(
+      'a',
+      'rm /tmp/turns; kill -USR1 $(cat /tmp/id); sleep 1; [ ! -e /tmp/turns ] && [ ! -e /tmp/signals ]'
+    )
+    await net.resume('a')
+    assert.equal(
+      await sh('a', 'until [ -e /tmp/turns ]; do sleep 0.1; done; sleep 0.5; cat /tmp/signals'),
+      'USR1'
+    )
+  })
+
+test('a partition of a private network holds for added MACs', async (t) => {
+  const machine = { lan: 'l', driver: 'netns' }
+  const add = (number: number): string =>
+    `ip link add added link eth0 type macvlan; ip addr flush eth0; ip addr add 10.0.0.${number}/24 dev added; ip link set added up`
+  await up(
+    t,
+    {
+      a: { ...machine, on: 'h1', run: add(201) },
+      b: { ...machine, on: 'h2', run: add(202) },
+      c: { ...machine, on: 'h2', run: add(203) }
+    },
+    { admit: 'members' }
+  )
+  const reached = () =>
+    sh('a', 'for n in 202 203; do ! ping -c 2 -i 0.3 -W 1 10.0.0.$n >/dev/null || echo $n; done')
+  assert.equal(await reached(), '202\n203')
+  await net.partition('a', 'b')
+  assert.equal(await reached(), '203')
 })
 
 test('each side of a partition reaches its own holder of an address', async (t) => {

@@ -14,6 +14,7 @@ const input = JSON.stringify({
   lans: { l: { subnet: '10.0.0.0/24', vswitch: ['h2'] } },
   hosts: {
     db: { ...server, count: 2, on: 'h2' },
+    db3: { lan: 'l', on: 'h3' },
     s: { ...server, on: 'h3' },
     c: { lan: 'l', on: 'h2' },
     d: { lan: 'l', on: 'h3' }
@@ -43,13 +44,14 @@ const descriptions = async () => (await net.faults()).map(({ description }) => d
 test('each fault is listed, survives `up`, and can be healed alone', async () => {
   assert.equal(
     await home.violin('fault', 'partition', 'net', 'db', 'others'),
-    'partition between db1,db2 and s,c,d\n'
+    'partition between db1,db2 and db3,s,c,d\n'
   )
   const pause = await net.pause('s')
   const { stderr } = await up()
   const [, id = ''] =
-    /partition between db1,db2 and s,c,d: violin fault heal net (\S+)/.exec(stderr.replaceAll(/\s+/g, ' ')) ??
-    []
+    /partition between db1,db2 and db3,s,c,d: violin fault heal net (\S+)/.exec(
+      stderr.replaceAll(/\s+/g, ' ')
+    ) ?? []
   assert.match(stderr, /the program of s is paused/)
   assert.match(
     await home.violin('fault', 'list', 'net'),

@@ -185,7 +185,7 @@ test('faults reach a program of another user in the machines of the user', async
   for (const target of ['faulty/ns', 'faulty/vm']) {
     const states = () =>
       sh(target, 'ps -o stat,args | awk \'/ sleep 60[1]$/ && !/ -c / { printf "%.1s", $1 }\'')
-    for (const [action, expected] of Object.entries({ pause: 'TT', kill: '', resume: 'SS' })) {
+    for (const [action, expected] of Object.entries({ pause: 'tt', kill: '', resume: 'SS' })) {
       await home.violin('fault', action, target)
       await until(`the ${action} of ${target}`, states, (found) => found === expected)
     }

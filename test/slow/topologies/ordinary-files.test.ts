@@ -203,7 +203,6 @@ describe('no text of zod or yaml reaches the user', () => {
     .map((path) => readFileSync(path, 'utf8').replaceAll(/^\s*#.*\n/gm, ''))
   const readFile = (): { data: Uint8Array; mode: number } => ({ data: Buffer.from('x\n'), mode: 0o644 })
   const readTopology = (): ReadTopology => ({
-    copies: new Map(),
     topology: parse(head),
     variables: new Map()
   })

@@ -50,7 +50,13 @@ const references = [everyReference, inBlocks(everyReference)].map((text) => ({
   text,
   access
 }))
-const parse = (text: string, files = access): Topology => parseTopology(text, { file: 'net', ...files })
+
+/** Omits `counts`, because an edit of one copy lists all copies singly. */
+function parse(text: string, files = access): Topology {
+  const { counts: _, ...topology } = parseTopology(text, { file: 'net', ...files })
+  return topology
+}
+
 const namesIn = ({ lans, entities }: Topology): string[] => [...lans, ...entities].map(({ name }) => name)
 const partsIn = (topology: Topology): string[] => [
   ...namesIn(topology),

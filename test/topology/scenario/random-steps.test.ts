@@ -13,7 +13,7 @@ const read = (text: string, repetition = 1, variables = new Map([['size', '010']
     file: 's.yaml',
     repetition,
     variables,
-    readTopology: () => ({ topology, copies: new Map([['db', ['db1', 'db2', 'db3']]]), variables })
+    readTopology: () => ({ topology, variables })
   })
 const scenario = (words: string) => `name: s
 topology: net.yaml

@@ -13,7 +13,7 @@ const examples = resolve(import.meta.dirname, '../../../examples/experiment')
 function readTopology(path: string): ReadTopology {
   const readFile = (): never => assert.fail('no file beside it')
   const topology = parseTopology(readFileSync(join(examples, path), 'utf8'), { file: path, readFile })
-  return { topology, copies: new Map(), variables: new Map([['delay', '5ms']]) }
+  return { topology, variables: new Map([['delay', '5ms']]) }
 }
 
 function parse(text: string, variables: ReadonlyMap<string, string> = new Map()): Scenario {

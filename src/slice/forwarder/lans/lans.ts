@@ -176,9 +176,11 @@ export class Lans {
     if (command.access === undefined) lan.filter = null
     else if (lan.filter === null) lan.filter = new LanFilter(this.#trunks.buffers.memory, command.access)
     else lan.filter.update(command.access)
+    // Access rules permit no added MACs, and a tag would let a host forge the sender of a frame.
+    const needsTags = command.isPartitioned === true && lan.filter === null
     // The tags have hidden the moves of added MACs.
-    if (lan.senderTags !== null && command.isPartitioned !== true) lan.fabric.forgetLearnedMacs()
-    lan.senderTags = command.isPartitioned ? new SenderTags(this.#trunks.buffers, owners?.keys() ?? []) : null
+    if (lan.senderTags !== null && !needsTags) lan.fabric.forgetLearnedMacs()
+    lan.senderTags = needsTags ? new SenderTags(this.#trunks.buffers, owners?.keys() ?? []) : null
     const usedFec = lan.usesFec
     lan.usesFec = usesFec
     lan.threads = threads

@@ -66,6 +66,7 @@ import { filesAndBindsScript } from '../binds/script.ts'
 import { boundFoldersOf } from '#core/spec/binds.ts'
 import { bindFilter } from '#process/confinement/bind-filter.ts'
 import { isService, stopGraceMs } from '#core/spec/service-words.ts'
+import { threadHolderFile } from '../hold-threads.ts'
 import { launcherFile } from '../launch.ts'
 import { nameServerFile } from '../name-server.ts'
 
@@ -320,13 +321,14 @@ class NetnsMachine extends BaseMachine implements Machine {
     const folder = startFolder(entity, this.#program)
     if (folder !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', folder])
     await writeFile(jail, launcherFile(entity))
+    const program = watchedProgram(entity, this.#program)
+    if (program !== null) await writeFile(jail, threadHolderFile(entity))
     if (isService(entity)) await writeFile(jail, nameServerFile(entity))
     this.#hasFiles = true
     const earlyWarnings = (await this.#setup.beforePrograms?.()) ?? []
     // A program may fail until it finds a name that a later version adds.
     this.#namesInstalled.resolve()
     const { events } = this.#setup
-    const program = watchedProgram(entity, this.#program)
     if (program !== null) watchProgram(jail, events)
     if (needsDiskWatch(entity, program)) watchDisk(jail, events)
     let problem = ''

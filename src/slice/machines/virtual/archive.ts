@@ -23,6 +23,7 @@ import { environmentOf, networkScript, runScriptOf, settingsScript } from '../gu
 import { hostsFile } from '../hosts-file.ts'
 import { keptSetup } from '../kept-setup.ts'
 import type { HostFolder } from '../stored-files.ts'
+import { threadHolderFile } from '../hold-threads.ts'
 import { launcherFile } from '../launch.ts'
 import { commandCheck, programScript } from '../program-script.ts'
 import { startFolder, watchedProgram } from '../watched-program.ts'
@@ -88,7 +89,7 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   if (isService(entity)) scripts.push(imageEntry(nameServerFile(entity)))
   if (input.program !== null) scripts.push(text('violin/container', ''))
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))
-  if (program !== null) scripts.push(programEntry(entity, program))
+  if (program !== null) scripts.push(programEntry(entity, program), imageEntry(threadHolderFile(entity)))
   const check = startupWait(entity, program) + commandCheck(entity, program)
   if (check !== '') scripts.push(text('violin/command', check))
   if (entity.run !== '')
