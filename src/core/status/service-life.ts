@@ -56,6 +56,13 @@ export function awaitedConditions(machines: readonly SpecEntity[]): Map<string, 
   return awaited
 }
 
+/** Returns the names of the jobs: the services for whose end another one waits. */
+export function jobsAmong(machines: readonly SpecEntity[]): string[] {
+  return [...awaitedConditions(machines)].flatMap(([name, conditions]) =>
+    conditions.has('completed') || conditions.has('ended') ? name : []
+  )
+}
+
 /** Describes a program that does not simply run, after the name of its machine; null: it does. */
 export function describeProgram(
   program: ProgramStatus | undefined

@@ -40,6 +40,7 @@ import { type StatusMap, switchOf } from '../status/show.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 import { conflictError, formatSeconds } from '../status/state-waiter.ts'
+import { untilJobsEnd } from './unfinished-jobs.ts'
 
 export interface MovesParts {
   readonly records: Records
@@ -76,6 +77,7 @@ export class Moves {
     const { records, peers, violins, changes } = this.#parts
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
+    yield* untilJobsEnd(this.#parts.statuses, violins.findOwned(name), entityName, deadline)
     const before = violins.findOwned(name)
     const { target, members } = await this.#findTarget(to, before)
     if (await this.#hasOverlayFiles(before, entityName)) assertUpgraded(records, target.id, lacksOverlays)

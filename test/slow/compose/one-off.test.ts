@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { after, test } from 'node:test'
 import { writeFiles } from '../../daemon/up.ts'
 import { scratchFolder } from '../../support/scratch-folder.ts'
-import { meshOf, show, succeeded } from '../../support/world.ts'
+import { meshOf, refused, show, succeeded, until } from '../../support/world.ts'
 import { imageArchives } from './beside-docker/engines.ts'
 
 const lab = await meshOf('h1', 'h2')
@@ -58,3 +58,30 @@ for (const words of [
     assert.equal((await h1.violin('logs', `${name}/job`)).match(/done/g)?.length, 1)
     await h1.violin('down', name, '--yes')
   })
+
+test('a move waits for an unfinished job, and moves nothing after its time-out', async (t) => {
+  const script = 'echo begun; until [ -e /tmp/go ]; do sleep 0.1; done'
+  const folder = writeFiles(scratchFolder(t), {
+    'compose.yaml': `name: slow
+services:
+  job: { ${image}, command: [sh, -c, '${script}'], x-violin: { restart: failover } }
+  web: { ${image}, command: sleep 999, depends_on: { job: { condition: service_completed_successfully } } }`
+  })
+  await h1.violin('up', folder, '--no-wait')
+  const job = async () => (await show(h1, 'slow')).entities.find(({ name }) => name === 'job')
+  const hostOfJob = async () => (await job())?.host
+  await until('the start of the job', job, (one) => one?.state === 'running')
+  const first = await hostOfJob()
+  const move = ['migrate', 'slow/job', '--to', first === 'h1' ? 'h2' : 'h1']
+  refused(
+    await h1.runViolin([...move, '--timeout', '2s']),
+    /job has not moved, because the job job still runs/
+  )
+  assert.equal(await hostOfJob(), first)
+  const moving = h1.violin(...move)
+  await h1.violin('exec', 'slow/job', '--', 'sh', '-c', 'sleep 2; touch /tmp/go')
+  await moving
+  assert.notEqual(await hostOfJob(), first)
+  assert.equal((await h1.violin('logs', 'slow/job')).match(/begun/g)?.length, 1)
+  await h1.violin('down', 'slow', '--yes')
+})
