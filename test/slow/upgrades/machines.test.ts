@@ -36,10 +36,12 @@ test(`an upgraded daemon adopts the machines of release ${oldestPeer} without a 
   const work = mkdtempSync(join(tmpdir(), 'violin-upgrade-'))
   stack.defer(() => rmSync(work, { recursive: true, force: true }))
   const lab = stack.use(await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs }))))
-  for (const host of lab.hosts) host.program = release.program
-  await lab.foundMesh()
   const h1 = lab.host('h1')
   const h2 = lab.host('h2')
+  h1.program = release.program
+  // The upgrade of h1 must not replace the command of h2.
+  h2.program = stack.use(unpackRelease()).program
+  await lab.foundMesh()
   await giveRouterImage(h1.folder)
   writeFileSync(
     join(work, 'rules.nft'),
