@@ -13,7 +13,12 @@ steps:
         ! etcdctl --command-timeout 1s put key$number value >/dev/null 2>&1 || echo key$number >>/tmp/acknowledged
         sleep 0.1
       done
-  - { name: chaos, after: elected, random: [partition, pause, kill, crash], among: e, every: 3s, for: 12s }
+  - name: chaos
+    after: elected
+    random: [partition, pause, kill, crash]
+    among: [e1, e2, e3]
+    every: 3s
+    for: 12s
   - { name: stop, after: chaos, exec: client, run: touch /tmp/stop }
   - { name: back, after: load, exec: client, run: etcdctl get key, retry: 500ms, timeout: 1m }
   - name: verify
