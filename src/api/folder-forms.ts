@@ -1,7 +1,7 @@
 /**
  * Chooses the form in which the folders of `shared:` reach the daemon. A folder on the disk becomes an archive, and one that a
- * program or a page supplies has single files. A host's copy is named after its form, so an unchanged folder stays in the form in
- * which it runs. The other one would restart its machines without the files that they wrote.
+ * program or a page supplies has single files. A host's copy is named after its form, so a folder that runs as single files stays
+ * so while it is unchanged. An archive would restart its machines without the files that they wrote.
  */
 import { buffer } from 'node:stream/consumers'
 import { readTar } from '#archive/tar.ts'

@@ -111,10 +111,7 @@ function readRow(
   const refuse = (what: string, remedy: string): ViolinError =>
     new ViolinError('usage', `${file}:${line}: ${what}`, remedy)
   if (hasOpenQuote)
-    throw refuse(
-      'a quote is not closed',
-      'close it at the end of its cell, or save the file again from a spreadsheet'
-    )
+    throw refuse('a quote is not closed', 'close it, or save the file again from a spreadsheet')
   const texts = written.map((cell) => cell.normalize('NFC').replaceAll(/\s+/g, ' ').trim())
   if (texts.slice(words.length).some((text) => text !== ''))
     throw refuse('the row has more cells than there are headings', 'put quotes around a name with a comma')

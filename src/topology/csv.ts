@@ -6,7 +6,7 @@ export interface CsvRow {
   readonly line: number
   /** Without the spaces around them. */
   readonly cells: readonly string[]
-  /** One of its quoted cells does not end with a quote. Such a row is the last one, and has no cells. */
+  /** Its last cell begins with a quote that is never closed. Such a row is the last one, and has no cells. */
   readonly hasOpenQuote: boolean
 }
 
@@ -17,11 +17,11 @@ export function splitCsv(text: string, delimiter: string): CsvRow[] {
     parse(text.replaceAll(/\r\n?/g, '\n'), {
       delimiter,
       record_delimiter: '\n',
-      trim: true,
+      ltrim: true,
       relax_quotes: true,
       relax_column_count: true,
       on_record(cells, { lines }) {
-        rows.push({ line, cells, hasOpenQuote: false })
+        rows.push({ line, cells: cells.map(trimEnd), hasOpenQuote: false })
         line = lines + 1
         return null
       }
@@ -31,4 +31,9 @@ export function splitCsv(text: string, delimiter: string): CsvRow[] {
     rows.push({ line, cells: [], hasOpenQuote: true })
   }
   return rows
+}
+
+/** The library keeps the quotes of a cell that continues after them, even with a space. Its own trimming refuses such a cell. */
+function trimEnd(cell: string): string {
+  return cell.replace(/^"(.*)"\s+$/s, '$1').trimEnd()
 }

@@ -150,5 +150,6 @@ test('spaces around quotes and empty cells between tabs change no column', () =>
     ['Jane', 'Jane'],
     ['Joe', '8']
   ])
-  assert.throws(() => read('name\n"Jane\nDoe"\n\n"Joe" Doe\n'), /roster.csv:5: a quote is not closed/)
+  assert.throws(() => read('name\n"Jane\nDoe"\n\n"Joe Doe\n'), /roster.csv:5: a quote is not closed/)
+  assert.deepEqual(names('"Networks" course\nname,id\n"Bob" Smith,1\n'), [['"Bob" Smith', '1']])
 })

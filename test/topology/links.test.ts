@@ -200,6 +200,7 @@ test('a trace that cannot be followed is refused with its line', () => {
     ['time,loss\n0,101\n', /not a valid loss/],
     ['time,rate\n0,1,5\n', /more values than columns/],
     ['time,rate,delay\n0,"1,500",\n', /a number has a comma/],
+    ['time,rate,note\n0,1,"\n1,2,"\n', /t:2: a quote is not closed in its line/],
     ['time,rate\n#N/A,1\n', /not a valid time/],
     ['time,rate\n1,1\n1,2\n', /t:3: the time is not/]
   ] as const)

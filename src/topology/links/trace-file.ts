@@ -127,7 +127,8 @@ function* rowsOf(
 ): Generator<readonly [number, readonly string[]]> {
   for (const { line, cells, hasOpenQuote } of splitCsv(lines.map(([, text]) => text).join('\n'), separator)) {
     const index = lines[line - 1]?.[0] as number
-    if (hasOpenQuote) throw fail(index, 'a cell does not end with its quote', 'remove the quotes')
+    if (hasOpenQuote || cells.some((cell) => cell.includes('\n')))
+      throw fail(index, 'a quote is not closed in its line', 'close it, or remove it')
     yield [index, cells.map((cell) => cell.trim())]
   }
 }
