@@ -29,7 +29,7 @@ const pollMs = 100
 export const failingStatus = 75
 
 export const pidPath = '/run/violin/program.pid'
-/** Exists while the program is to stay paused. It has content if signals have stopped a process. */
+/** Exists while the program is to stay paused. */
 export const pausedPath = '/run/violin/program.paused'
 /** The ids of the processes that hold the paused program. */
 const holdersPath = '/run/violin/program.holders'
@@ -87,6 +87,7 @@ export function programScript(entity: SpecEntity, program: ImageProgram): string
     violin_paused_file: pausedPath,
     violin_holder: threadHolderFile(entity).path,
     violin_holders_file: holdersPath,
+    violin_signalled_file: '/run/violin/program.signalled',
     violin_killed_file: '/run/violin/program.killed',
     violin_reports: reportsPath,
     violin_stable_seconds: stableSeconds,

@@ -7,7 +7,7 @@
 : "${violin_output:?}" "${violin_pid_file:?}" "${violin_state_file:?}" "${violin_phase_file:?}" "${violin_reports:?}"
 : "${violin_stable_seconds:?}" "${violin_max_pause_seconds:?}" "${violin_paused_file:?}" "${violin_killed_file:?}"
 : "${violin_max_restarts?}" "${violin_stop_polls:?}" "${violin_grace_polls:?}" "${violin_poll_us:?}" "${violin_early_end_us:?}"
-: "${violin_holder:?}" "${violin_holders_file:?}"
+: "${violin_holder:?}" "${violin_holders_file:?}" "${violin_signalled_file:?}"
 
 # Overwrites the file in place, which also works on a full disk.
 report() {
@@ -94,25 +94,48 @@ try_pause() {
     [ "$state" = paused ] || [ "$state" = killed ]
     return
   fi
-  while running=$(list_processes tZX) && [ -n "$running" ]; do
-    # shellcheck disable=SC2086 # Splits the ids.
+  # shellcheck disable=SC2046,SC2086 # Splits the ids.
+  while running=$(list_unheld $(list_processes X)) && [ -n "$running" ]; do
     holder=$("$violin_holder" $running </dev/null 2>/dev/null)
-    # A host can forbid ptrace(2), and a process can have another tracer.
-    if [ -z "$holder" ]; then
+    if ! note_holder && [ -n "$(list_unheld $running)" ]; then
+      # The host forbids ptrace(2), a process has another tracer, or /run is full.
       stop_by_signals || return
       break
     fi
-    echo "$holder" >>"$violin_holders_file"
     read_clock
     [ "$violin_now" -le "$end" ] || return
   done
-  [ -e "/proc/$id/exe" ] && report paused
+  is_alive && report paused
+}
+
+# Nothing could end a holder later whose id is not stored.
+note_holder() {
+  [ -n "$holder" ] || return
+  echo "$holder" 2>/dev/null >>"$violin_holders_file" && return
+  kill -s KILL "$holder"
+  return 1
+}
+
+# Prints those of these processes that have a thread which has neither ended nor a holder.
+list_unheld() {
+  # shellcheck disable=SC2016,SC2046 # A program of awk. The patterns stand for the threads.
+  "$violin_tools/cat" "$violin_holders_file" $(printf '/proc/%s/task/*/status ' "$@") 2>/dev/null | "$violin_tools/awk" '
+    /^[0-9]+$/ { is_holder[$1] = 1 }
+    $1 == "State:" { has_ended = index("ZX", $2) }
+    $1 == "Tgid:" { pid = $2 }
+    $1 == "TracerPid:" && !has_ended && !($2 in is_holder) && !is_printed[pid]++ { print pid }'
+}
+
+# The first thread of the program can end before the others.
+is_alive() {
+  for link in /proc/"$id"/task/*/exe; do [ ! -e "$link" ] || return 0; done
+  return 1
 }
 
 # A parent stops before its children and continues after them, so that no shell takes the pause for job control. A process that
 # waits in the kernel stops before its next instruction.
 stop_by_signals() {
-  echo signals >"$violin_paused_file"
+  : >"$violin_signalled_file"
   while running=$(list_processes TtDZX top) && [ -n "$running" ]; do
     # shellcheck disable=SC2086 # Splits the ids.
     kill -s STOP $running 2>/dev/null
@@ -132,7 +155,7 @@ end_holders() {
   : >"$violin_holders_file"
 }
 
-has_stop_signals() { [ -s "$violin_paused_file" ]; }
+has_stop_signals() { [ -e "$violin_signalled_file" ]; }
 
 try_kill() {
   signal_all KILL
@@ -222,13 +245,13 @@ case $1 in
     exit
     ;;
   pause)
-    : >>"$violin_paused_file" && repeat try_pause
+    : >"$violin_paused_file" && repeat try_pause
     exit
     ;;
   untrace)
     # The program stays paused. Criu cannot save a process that has a tracer.
     read_state
-    echo signals >"$violin_paused_file"
+    : >"$violin_signalled_file"
     # shellcheck disable=SC2046 # Splits the ids.
     kill -s STOP $(list_processes TZX) 2>/dev/null
     end_holders
@@ -245,7 +268,7 @@ case $1 in
   resume)
     needs_signal=false
     ! has_stop_signals || needs_signal=true
-    "$violin_tools/rm" -f "$violin_paused_file" "$violin_killed_file"
+    "$violin_tools/rm" -f "$violin_paused_file" "$violin_killed_file" "$violin_signalled_file"
     # The program may end as soon as it continues, and that report must be the later one.
     trap end_holders EXIT
     repeat try_resume
@@ -258,11 +281,11 @@ case $1 in
     end_holders
     ! has_stop_signals || signal_all CONT
     tries=0
-    while [ -e "/proc/$id/exe" ] && [ $((tries += 1)) -le "$violin_grace_polls" ]; do
+    while is_alive && [ $((tries += 1)) -le "$violin_grace_polls" ]; do
       "$violin_tools/usleep" "$violin_poll_us"
     done
     # Otherwise a second call would wait again.
-    [ ! -e "/proc/$id/exe" ] || signal_all KILL
+    ! is_alive || signal_all KILL
     exit 0
     ;;
 esac
@@ -279,7 +302,7 @@ prepare
 : >"$violin_pid_file"
 : >"$violin_state_file"
 : >"$violin_phase_file"
-! has_fault || "$violin_tools/rm" -f "$violin_paused_file" "$violin_killed_file" "$violin_holders_file"
+! has_fault || "$violin_tools/rm" -f "$violin_paused_file" "$violin_killed_file" "$violin_holders_file" "$violin_signalled_file"
 "$violin_tools/start-stop-daemon" -S -b -p "$violin_pid_file" -x "$0" -- watch || exit
 until read -r id <"$violin_pid_file" || has_ended; do "$violin_tools/usleep" 10000; done
 "$violin_tools/usleep" "$violin_early_end_us"

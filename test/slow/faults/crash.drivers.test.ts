@@ -113,6 +113,41 @@ for (const driver of ['netns', vmDriver])
     )
   })
 
+test('a program that forks all the time gets no signal of a pause', async (t) => {
+  const script = "trap 'echo CONT >>/tmp/signals' CONT; while :; do sleep 0.05 & sleep 0.01; done"
+  await up(t, { a: { lan: 'l', driver: 'netns', command: ['sh', '-c', script] } })
+  for (let round = 0; round < 30; round++) {
+    await net.pause('a')
+    await net.resume('a')
+  }
+  assert.equal(await sh('a', 'sleep 0.2; ls /tmp'), '')
+})
+
+test('a program continues after a pause on a full /run', async (t) => {
+  const command = ['sh', '-c', 'while :; do : >/tmp/turns; sleep 0.05; done']
+  await up(t, { a: { lan: 'l', driver: 'netns', command } })
+  await sh('a', '! cat /dev/zero >/run/filling 2>/dev/null')
+  await net.pause('a')
+  assert.equal(await sh('a', 'rm /tmp/turns; sleep 0.5; ls /tmp'), '')
+  await net.resume('a')
+  assert.equal(await sh('a', 'sleep 2; ls /tmp'), 'turns')
+})
+
+test('a pause holds a program whose first thread has ended', async (t) => {
+  await home.violin('settings', 'set', 'shareUsr', 'true')
+  const script = `import ctypes, threading, time
+def count():
+    while True: open('/tmp/turns', 'w').close(); time.sleep(0.05)
+threading.Thread(target=count).start()
+ctypes.CDLL(None).pthread_exit(None)`
+  const command = ['/usr/bin/python3', '-c', script]
+  await up(t, { a: { lan: 'l', on: 'h1', driver: 'netns', usr: 'host', command } })
+  await net.pause('a')
+  assert.equal(await sh('a', 'rm /tmp/turns; sleep 0.5; ls /tmp'), '')
+  await net.resume('a')
+  await sh('a', 'until [ -e /tmp/turns ]; do sleep 0.1; done')
+})
+
 test('a partition of a private network holds for added MACs', async (t) => {
   const machine = { lan: 'l', driver: 'netns' }
   const add = (number: number): string =>
