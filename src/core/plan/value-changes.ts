@@ -191,8 +191,10 @@ function wordTexts<T>(words: Words<T>, from: NoInfer<T>): Record<string, string>
 function textOf(value: unknown): string {
   if (Array.isArray(value)) return value.map(textOf).join(' ')
   if (typeof value !== 'object' || value === null) return String(value)
+  // A record has the keys in another order than its file.
   return Object.entries(value)
     .map(([key, part]) => `${key} ${textOf(part)}`)
+    .toSorted()
     .join(', ')
 }
 

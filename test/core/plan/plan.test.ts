@@ -8,6 +8,7 @@ import { resolveTopology } from '#core/layout/resolve.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { withKeptPlaces } from '#core/files/kept-files.ts'
 import { planChanges } from '#core/plan/plan.ts'
+import { entityValueChanges } from '#core/plan/value-changes.ts'
 import { entity, host, id, lan, meshes, rank, router, settle, topologies, topology } from '../topologies.ts'
 import type { PlacementHost } from '#core/layout/placement/placement.ts'
 import type { Change } from '#core/plan/plan.ts'
@@ -392,6 +393,13 @@ test('a plan counts the changed files of a large folder', () => {
     { of: 'x /etc/motd', from: '1 bytes', to: '20 bytes' },
     { of: 'x /srv/app', from: '1 files', to: '20 files, 20 changed' }
   ])
+})
+
+test('the order of the keys in a map is no changed value', () => {
+  const [machine = assert.fail()] = settle(topology(lans, [entity('x', ['a'])]), hosts).entities
+  const before = { ...machine, dependsOn: { db: 'healthy', cache: 'started' } } as const
+  const after = { ...machine, dependsOn: { cache: 'started', db: 'healthy' } } as const
+  assert.deepEqual(entityValueChanges(before, after), [])
 })
 
 test('an entity restarts if it leaves the host that runs it, whatever the first of its list', () => {
