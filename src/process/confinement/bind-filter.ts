@@ -17,6 +17,8 @@ import {
 type Numbers = readonly [x64: number | null, arm64: number | null]
 
 const jumpIfAnyBit = 0x45
+/** A filter loads 32 bits at a time. */
+const upperHalfAt = 4
 const EPERM = 1
 const ENOSYS = 38
 const S_ISUID_ISGID = 0o6000
@@ -52,8 +54,16 @@ const withoutCapability: readonly Instruction[] = [
   permit
 ]
 
-/** An overlay copies set-ID files into its upper folder. With a magic number in the flags, the kernel ignores their upper half. */
-const withoutNewFileSystem: readonly Instruction[] = [
+/**
+ * An overlay copies set-ID files into its upper folder. A filter cannot read the type of a file system, but an overlay needs
+ * options. With a magic number in the flags, the kernel ignores their upper half.
+ */
+const withoutOverlay: readonly Instruction[] = [
+  [load, 0, 0, argumentAt(4)],
+  [jumpIfEqual, 0, 3, 0],
+  [load, 0, 0, argumentAt(4) + upperHalfAt],
+  [jumpIfEqual, 0, 1, 0],
+  permit,
   [load, 0, 0, argumentAt(3)],
   [jumpIfAnyBit, 1, 0, MS_MGC_BITS],
   [jumpIfAnyBit, 1, 0, MS_REMOUNT_BIND_MOVE_PROPAGATION],
@@ -76,7 +86,7 @@ const rules: Readonly<Record<string, readonly [Numbers, readonly Instruction[]]>
   lsetxattr: [[189, 6], withoutCapability],
   fsetxattr: [[190, 7], withoutCapability],
   setxattrat: [[463, 463], unavailable],
-  mount: [[165, 40], withoutNewFileSystem]
+  mount: [[165, 40], withoutOverlay]
 }
 
 export function bindFilter(architecture: string): Uint8Array {
