@@ -189,6 +189,8 @@ export interface ForeignNode {
   readonly files: readonly ForeignFile[]
   /** Folders that it writes together with other nodes; absent: none. They replace those of `files` that are in them. */
   readonly shared?: readonly ForeignFolder[]
+  /** The folders of the lab that it mounts; absent: none. Their `files` show what it runs, and are not copied. */
+  readonly mounts?: readonly Bind[]
   /** Its own settings and files, as written; absent: {@link ForeignLab.input} has them. */
   readonly input?: unknown
 }

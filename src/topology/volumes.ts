@@ -38,7 +38,7 @@ export const storageSchemas: { readonly keep: z.ZodType<false | Keep>; readonly 
     .exactOptional()
     .meta({
       description:
-        'Path inside the machine → name of a volume, or "" for an anonymous one. An absolute path, or `name:` with `mirror:`, stands for a bind of a Compose file. A list of paths only creates folders'
+        'Path inside the machine → name of a volume, or "" for an anonymous one. An absolute path, or `name:` with `mirror:`, stands for a bind of a lab or a Compose file. A list of paths only creates folders'
     })
 }
 
@@ -67,8 +67,6 @@ export function readMounts(
   const entries = hasVolumeMap(settings)
     ? Object.entries(settings.volumes as Record<string, string | null | z.infer<typeof mirroredVolume>>)
     : []
-  if (entries.length > 0 && settings.keep === false)
-    throw source.errorAt([...path, 'keep'], 'a machine with volumes needs `keep:`', 'omit `keep: false`')
   const others = [...shared, ...(container?.tmpfs ?? []).map(parseTmpfs)]
   const volumes: VolumeMount[] = []
   const binds: Bind[] = []
@@ -82,6 +80,8 @@ export function readMounts(
     else if (name?.startsWith('/') === true) binds.push({ path: inside, folder: name })
     else volumes.push(name ? { path: inside, name } : { path: inside })
   }
+  if (volumes.length > 0 && settings.keep === false)
+    throw source.errorAt([...path, 'keep'], 'a machine with volumes needs `keep:`', 'omit `keep: false`')
   return {
     keep: keepOf(settings),
     volumes: volumes.length === 0 ? undefined : volumes,

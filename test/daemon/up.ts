@@ -29,6 +29,7 @@ export function serviceOf(host: TestHost, images: readonly string[] = []): Servi
   return {
     images: () => Promise.resolve([{ names: images }]),
     list: () => Promise.resolve([...host.records.view.violins.values()]),
+    hosts: () => Promise.resolve([]),
     checkpoints: () => Promise.resolve([]),
     show: ({ name }: Topology) => host.violins.show(name),
     topology: async ({ name }: Topology) => {

@@ -76,7 +76,7 @@ export const save: Command = defineCommand({
         ? readVariableNames(place, undefined) === null
         : info !== undefined && topologyFilesIn(place).length === 0
     lifecycle.keepInSync(lab)
-    if (lab.hasFolders && isLab()) return printLab(await lab.save(), name, json)
+    if ((lab.hasFolders || lab.hasMounts) && isLab()) return printLab(await lab.save(), name, json)
     const file = info?.isFile() === true ? place : findTopologyFile(place, `violin save ${name}`)
     const { entities, stale, name: running } = await this.service.show({ name })
     const variables = new Map([...readVariablesOfName(file, running), ...(set ?? [])])

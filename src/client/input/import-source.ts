@@ -1,53 +1,55 @@
 /** Detects the format of a lab and reads it. Labs are untrusted input, so all sizes are limited. */
-import { existsSync, lstatSync, readdirSync, realpathSync, statSync } from 'node:fs'
-import { basename, dirname, join, relative, resolve } from 'node:path'
+import { existsSync, readdirSync, realpathSync } from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
-import { maxFilesBytes } from '#core/spec/stored-files.ts'
-import { TreeFolder } from '#process/trees/tree.ts'
-import { checkTotalSize } from '#topology/files.ts'
-import { looksLikeContainerlab, readContainerlab } from '#importer/formats/containerlab/containerlab.ts'
+import { maxFilesBytes, parentFolders } from '#core/spec/stored-files.ts'
+import {
+  looksLikeContainerlab,
+  namedPathsOf,
+  readContainerlab
+} from '#importer/formats/containerlab/containerlab.ts'
 import { readCoreImn } from '#importer/formats/core/imn.ts'
 import { looksLikeCoreXml, readCoreXml } from '#importer/formats/core/xml.ts'
 import { readGns3 } from '#importer/formats/gns3/gns3.ts'
 import type { Folder, ForeignLab, Notes } from '#importer/foreign.ts'
 import { readGraphml } from '#importer/formats/graphml.ts'
-import { readKathara } from '#importer/formats/kathara.ts'
+import { katharaShared, readKathara } from '#importer/formats/kathara.ts'
 import { readTopotest } from '#importer/formats/topotest.ts'
 import { recordReads } from '#importer/recorded-folder.ts'
-import { maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
-import type { LocalFile } from '#topology/local-files.ts'
+import { isFolder, labRemedy, readAround, readFolder, readInLab } from './lab-files.ts'
 import type { UsedFiles } from './used-files.ts'
 import { readZipFolder } from './zip-folder.ts'
-import { isBelow, readFileAt, readInside } from '../base/user-file.ts'
+import { readFileAt } from '../base/user-file.ts'
 
 /** Maximum size of the main file of a lab; the largest graph of the Topology Zoo has half a MiB. */
 const maxSourceBytes: number = 4 * 1024 * 1024
-/** Maximum depth of folders. */
-const maxDepth = 24
-
-const outsideLink = 'a link to a target outside the lab'
-const remedy = 'choose a Kathará folder, a *.clab.yml, a GNS3 project, a CORE scenario or a .graphml file'
 
 /**
  * Reads a lab of any supported format, and adds the files that it reads to `used`. A containerlab file can bind the files
- * below `root`. Throws ViolinError.
+ * below `root`. Of a bound folder for which `isMounted` holds, only a sample is read. Throws ViolinError.
  */
-export function readSource(source: string, notes: Notes, root?: string, used?: UsedFiles): ForeignLab {
+export function readSource(
+  source: string,
+  notes: Notes,
+  root?: string,
+  used?: UsedFiles,
+  isMounted?: (bound: string) => boolean
+): ForeignLab {
   const path = isFolder(source) ? mainFileOf(source) : source
   const folder = dirname(path)
   // The readers report a link that leads nowhere, or out of the lab.
   if (existsSync(path)) used?.addMain(path)
   if (isKathara(path))
     return readKathara(
-      readFolder(folder, used),
+      readFolder(folder, used, isMounted?.(katharaShared) === true ? [katharaShared] : []),
       folder,
       notes,
       basename(resolve(folder)),
       process.env['VIOLIN_KATHARA_IMAGE'] || undefined
     )
   if (/\.gns3p(?:roject)?$/i.test(path)) return readPortableGns3(path, notes)
-  const data = path === source ? readFileAt(path, remedy, maxSourceBytes) : readFound(path)
+  const data = path === source ? readFileAt(path, labRemedy, maxSourceBytes) : readFound(path)
   if (isGraph(path)) return readXml(decodeXml(data, path), path, notes)
   const text = decodeText(data, path)
   if (/\.gns3$/i.test(path))
@@ -57,15 +59,20 @@ export function readSource(source: string, notes: Notes, root?: string, used?: U
     return readAsWhole(text, readFolder(folder, used), (files) =>
       readTopotest(text, path, files, folder, notes)
     )
-  if (isContainerlab(path, text))
-    return readContainerlab(
-      text,
-      path,
-      root === undefined ? readFolder(folder, used) : readAround(folder, root, used),
-      notes,
-      process.env
-    )
-  throw new ViolinError('usage', `${source} is not a supported lab`, remedy)
+  if (isContainerlab(path, text)) {
+    const sampled = isMounted === undefined ? [] : mountedPathsOf(text, path, isMounted)
+    const files =
+      root === undefined ? readFolder(folder, used, sampled) : readAround(folder, root, used, sampled)
+    return readContainerlab(text, path, files, notes, process.env)
+  }
+  throw new ViolinError('usage', `${source} is not a supported lab`, labRemedy)
+}
+
+/** Returns the paths of a containerlab file that are mounted, or lie in a mounted folder. */
+function mountedPathsOf(text: string, path: string, isMounted: (bound: string) => boolean): string[] {
+  const named = [...new Set(namedPathsOf(text, path, process.env))]
+  const mounted = new Set(named.filter(isMounted))
+  return named.filter((one) => [one, ...parentFolders(one)].some((above) => mounted.has(above)))
 }
 
 function readXml(text: string, path: string, notes: Notes): ForeignLab {
@@ -142,16 +149,6 @@ function isGraph(path: string): boolean {
   return /\.(graphml|xml)$/i.test(path)
 }
 
-function isFolder(source: string): boolean {
-  try {
-    return statSync(source).isDirectory()
-  } catch (error: unknown) {
-    throw new ViolinError('usage', `${source} cannot be read: ${reasonOf(error)}`, remedy, {
-      cause: error
-    })
-  }
-}
-
 /** Returns the main files of the labs in a folder, except FRR's tests, which have the names of any tests in Python. */
 export function labFilesIn(folder: string): string[] {
   const names = readdirSync(folder)
@@ -167,7 +164,7 @@ function mainFileOf(folder: string): string {
   throw new ViolinError(
     'usage',
     `${folder} contains ${found.length === 0 ? 'no lab.conf and no *.clab.yml' : `${found.length} labs`}`,
-    remedy
+    labRemedy
   )
 }
 
@@ -181,12 +178,6 @@ function readFound(path: string): Uint8Array {
   }
 }
 
-function readInLab(path: string, root: string, maxBytes: number): LocalFile {
-  const file = readInside(path, [root], maxBytes)
-  if (file === null) throw new Error(outsideLink)
-  return file
-}
-
 /** Decodes XML by its byte-order mark or declaration. */
 function decodeXml(data: Uint8Array, path: string): string {
   const head = new TextDecoder('latin1').decode(data.subarray(0, 200))
@@ -196,94 +187,5 @@ function decodeXml(data: Uint8Array, path: string): string {
     return new TextDecoder(encoding, { fatal: true }).decode(data)
   } catch {
     throw new ViolinError('usage', `${path} is not ${encoding}, which it declares`, 'save it as UTF-8')
-  }
-}
-
-/** Lists the files below a folder; `skipped` lists special files and links to the outside. */
-function readFolder(root: string, used?: UsedFiles): Required<Folder> {
-  const real = realpathSync.native(root)
-  const files: string[] = []
-  const folders: string[] = []
-  const skipped: { path: string; why: string }[] = []
-  let entries = 0
-  const walk = (folder: TreeFolder, above: string, depth: number): void => {
-    for (const name of readdirSync(folder.path).toSorted()) {
-      const path = above === '' ? name : `${above}/${name}`
-      if (name === '.git' || name.startsWith(ownPrefix)) continue
-      if (++entries > maxLabEntries || depth > maxDepth)
-        throw new ViolinError(
-          'too-large',
-          `${root} has more than ${maxLabEntries} files, or folders ${maxDepth} deep`,
-          'import a folder that contains only the lab'
-        )
-      const why = rejectionReason(folder.pathOf(name), real)
-      if (why !== null) skipped.push({ path, why })
-      else if (lstatSync(folder.pathOf(name)).isDirectory()) {
-        folders.push(path)
-        using below = folder.child(name)
-        walk(below, path, depth + 1)
-      } else files.push(path)
-    }
-  }
-  using top = TreeFolder.root(real)
-  walk(top, '', 0)
-  // Many nodes can bind the same file.
-  const contents = new Map<string, LocalFile>()
-  let bytes = 0
-  const read = (path: string): LocalFile => {
-    const known = contents.get(path)
-    if (known !== undefined) return known
-    if (bytes + statSync(join(root, path)).size > maxFilesBytes)
-      throw new Error(`the files of the lab exceed the limit of ${maxFilesBytes / 2 ** 20} MiB`)
-    const file = readInLab(join(real, path), real, maxFilesBytes)
-    used?.add(join(real, path))
-    bytes += file.data.length
-    contents.set(path, file)
-    return file
-  }
-  const checkSizes = (paths: readonly string[]): void =>
-    checkTotalSize(
-      paths.reduce(
-        (sum, path) => sum + (statSync(join(root, path), { throwIfNoEntry: false })?.size ?? 0),
-        0
-      ),
-      maxFilesBytes,
-      (what, remedy) => new ViolinError('topology-invalid', `${root}: ${what}`, remedy)
-    )
-  return { files, folders, skipped, checkSizes, read }
-}
-
-/** Lists the files below `root` by their paths relative to `folder`, which is inside it. */
-function readAround(folder: string, root: string, used?: UsedFiles): Folder {
-  if (!isFolder(root) || !isBelow(realpathSync.native(folder), realpathSync.native(root)))
-    throw new ViolinError(
-      'usage',
-      `${root} does not contain the lab`,
-      'choose a folder above it for --lab-root'
-    )
-  const from = realpathSync.native(folder)
-  const top = realpathSync.native(root)
-  const { files, folders, skipped, checkSizes, read } = readFolder(top, used)
-  const fromTop = (path: string): string => relative(top, join(from, path))
-  return {
-    files: files.map((path) => relative(from, join(top, path))).toSorted(),
-    folders: folders.map((path) => relative(from, join(top, path))),
-    skipped: skipped.map(({ path, why }) => ({ path: relative(from, join(top, path)), why })),
-    checkSizes: (paths) => checkSizes(paths.map(fromTop)),
-    read: (path) => read(fromTop(path))
-  }
-}
-
-/** Only the kind of a target comes through a link. `readInLab` decides about the content. */
-function rejectionReason(path: Buffer, root: string): string | null {
-  try {
-    const link = lstatSync(path).isSymbolicLink()
-    const info = statSync(path)
-    if (link && !isBelow(realpathSync.native(path), root)) return outsideLink
-    if (link && info.isDirectory()) return 'a link to a folder'
-    if (!info.isFile() && !info.isDirectory()) return 'not a regular file'
-    return null
-  } catch (error: unknown) {
-    return reasonOf(error)
   }
 }

@@ -13,8 +13,9 @@ import { chooseConversion } from '#importer/choose-conversion.ts'
 import { type DeclaredFile, type FileAccess, type FilesListener, readerOf } from '#topology/files.ts'
 import { type ForeignLab, Notes } from '#importer/foreign.ts'
 import { readName } from '#importer/formats/compose/compose.ts'
-import { imagesOf } from '#importer/container.ts'
-import { appliedFilesFolder } from '#core/files/lab-paths.ts'
+import { boundSourcesOf, type LabMounts } from '#importer/formats/lab-mounts.ts'
+import { imagesOf, type MissingImages } from '#importer/container.ts'
+import { appliedFilesFolder, takesChanges } from '#core/files/lab-paths.ts'
 import {
   violinNameOf,
   type WriteOptions,
@@ -42,6 +43,7 @@ import {
   readLabInput,
   readSource
 } from './import-source.ts'
+import { createMounted, type MountedLab } from './lab-mounts.ts'
 import { danglingLinkNote, loadEntries, type PackedFolder, packFolder } from './pack-folder.ts'
 import { type ConfirmOutside, UsedFiles } from './used-files.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
@@ -75,6 +77,8 @@ interface OpenedLab {
   /** Absent: it came from standard input. */
   readonly folder?: string
   readonly used: UsedFiles
+  /** Reads the lab again, with all files of the other folders. Absent: `lab` has the files of all. */
+  readonly reopen?: (isMounted: (bound: string) => boolean) => OpenedLab
 }
 
 /** A topology that a program passes. The paths in its text need no permission. */
@@ -102,11 +106,13 @@ export interface ReadOptions extends Pick<ParseOptions, 'keep'>, ImageSuppliers,
   readonly onLab?: (places: ExecPlaces, lab: ForeignLab) => void
   /** Adapts a lab to its running VIOLIN, whose shared folders follow the lab's folder; absent: they are only copies. */
   readonly followLab?: (next: Topology, lab: ForeignLab) => Promise<Topology>
+  /** Returns the folders that the `netns` machines of a lab mount; absent: none. */
+  readonly mountLab?: (lab: MountedLab, notes: Notes) => Promise<LabMounts | undefined>
   /** With it, nodes get tools if these fit, unless more machines restart then. */
   readonly countRestarts?: (next: Topology) => Promise<number>
   /** With it, nodes get tools if it chooses that topology of a lab. */
   readonly chooseTools?: (withTools: Topology, withTiny: Topology) => Promise<Topology>
-  /** Writes the certificates of a lab to its folder; absent: nothing is written. */
+  /** Writes the certificates of a lab to its folder, and creates the folders that it mounts; absent: nothing is written. */
   readonly issuesCertificates?: true
   /** Adds the field `inputs`, for a topology that is applied as it was read. */
   readonly hasInputs?: true
@@ -131,7 +137,7 @@ export async function readTopology(
       ? openText(file)
       : file === '-'
         ? openInput(await readInput())
-        : openTopology(file ?? defaultSource(), labRoot)
+        : openTopology(file ?? defaultSource(), labRoot, driver === 'netns' && options.mountLab !== undefined)
   if (!('compose' in opened)) assertNoComposeOptions(options)
   const confirmOutside =
     typeof file === 'object' ? exceptOwnPaths(file, options.confirmOutside) : options.confirmOutside
@@ -204,7 +210,7 @@ function defaultSource(): string {
 type Parse = (source: TopologyText & Pick<ParseOptions, 'onInputs'>) => Promise<Topology>
 
 async function convertLab(
-  { lab, source, notes, folder, used: usedFiles }: OpenedLab,
+  opened: OpenedLab,
   parse: Parse,
   service: Pick<Service, 'images'>,
   {
@@ -217,11 +223,15 @@ async function convertLab(
     ...options
   }: ReadOptions
 ): Promise<Topology> {
-  await usedFiles.permit(name ?? violinNameOf(lab), options.confirmOutside)
+  const violin = name ?? violinNameOf(opened.lab)
+  await opened.used.permit(violin, options.confirmOutside)
+  const missingImages = await getImages(imagesOf(opened.lab))
+  const { lab, source, notes, folder, mounts } = await withLabMounts(opened, violin, missingImages, options)
   const plain: WriteOptions = {
     filesFolder: appliedFilesFolder,
     ...(name === undefined ? {} : { name }),
-    missingImages: await getImages(imagesOf(lab)),
+    missingImages,
+    mounts,
     isInSync: followLab !== undefined && folder !== undefined,
     ...(driver === undefined ? {} : { driver })
   }
@@ -237,6 +247,7 @@ async function convertLab(
     const topology = {
       ...(await parse({ text: written.yaml, file: `${source} as a topology`, ...files })),
       ...(folder === undefined ? {} : { labFolder: folder }),
+      ...(mounts && { grantsBinds: true as const }),
       ...(options.hasInputs && { inputs: digestsOf(labInputsOf(lab, folder, written, used)) })
     }
     return (await followLab?.(topology, lab)) ?? topology
@@ -251,6 +262,25 @@ async function convertLab(
   return chooseConversion({ preferred, fallbacks, countRestarts, note: reportFileNote })
 }
 
+/** Chooses the mounts of a lab that has only samples of its bound folders, and reads the other folders whole. */
+async function withLabMounts(
+  sampled: OpenedLab,
+  name: string,
+  missingImages: MissingImages,
+  { mountLab, issuesCertificates, confirmOutside }: ReadOptions
+): Promise<OpenedLab & { readonly mounts?: LabMounts | undefined }> {
+  const { lab, folder, reopen } = sampled
+  if (reopen === undefined || folder === undefined) return sampled
+  const notes = new Notes()
+  const mounts = await mountLab?.({ lab, name, folder, missingImages }, notes)
+  const isMounted = (bound: string): boolean => mounts?.sources.has(bound) === true
+  const opened = boundSourcesOf(lab).every(isMounted) ? sampled : reopen(isMounted)
+  await opened.used.permit(name, confirmOutside)
+  for (const note of notes.all) opened.notes.add(note, 'files', note.text)
+  if (mounts !== undefined && issuesCertificates) createMounted(mounts)
+  return { ...opened, mounts }
+}
+
 /** A lab can be parsed twice, and a failed build must not run again. */
 function onceEach(build: (image: string) => Promise<void>): typeof build {
   const builds = new Map<string, Promise<void>>()
@@ -259,7 +289,7 @@ function onceEach(build: (image: string) => Promise<void>): typeof build {
 
 /** Returns the names of the variables that a topology file declares; null: it is a lab. Throws ViolinError. */
 export function readVariableNames(path: string, labRoot: string | undefined): string[] | null {
-  const opened = openTopology(path, labRoot)
+  const opened = openTopology(path, labRoot, true)
   return 'lab' in opened || 'compose' in opened
     ? null
     : [...declaredVariables(openSource(opened.text, opened.file, opened.readFile)).keys()]
@@ -270,7 +300,7 @@ export function readViolinName(
   path: string,
   variables: ReadonlyMap<string, string>
 ): Pick<Topology, 'name' | 'labFolder'> {
-  const opened = openTopology(path, undefined)
+  const opened = openTopology(path, undefined, true)
   if ('compose' in opened)
     return { name: readName(new OpenProject(opened, variables).reader), labFolder: opened.folder }
   if ('lab' in opened)
@@ -312,14 +342,15 @@ async function withImages(
 
 type Opened = (TopologyText & { readonly used: UsedFiles }) | OpenedLab | ComposeFile
 
-function openTopology(source: string, labRoot: string | undefined): Opened {
+/** `isSampled`: of the folders that a lab could mount, only samples are read. */
+function openTopology(source: string, labRoot: string | undefined, isSampled: boolean): Opened {
   const isFolder = existsSync(source) && statSync(source).isDirectory()
   if (isFolder && topologyFilesIn(source).length === 0)
-    return openComposeFile(source) ?? importLab(source, labRoot)
+    return openComposeFile(source) ?? importLab(source, labRoot, isSampled)
   const file = isFolder ? findTopologyFile(source) : source
-  if (isNamedAsLab(file)) return importLab(file, labRoot)
+  if (isNamedAsLab(file)) return importLab(file, labRoot, isSampled)
   const text = readText(file)
-  if (isContainerlab(file, text)) return importLab(file, labRoot)
+  if (isContainerlab(file, text)) return importLab(file, labRoot, isSampled)
   return openCompose(text, file, 'file') ?? withFiles(text, file, dirname(file))
 }
 
@@ -358,11 +389,14 @@ function withFiles(text: string, file: string, folder: string): Opened {
   return { text, file, used, ...readBeside(folder, used) }
 }
 
-function importLab(source: string, labRoot: string | undefined): OpenedLab {
-  const notes = new Notes()
+function importLab(source: string, labRoot: string | undefined, isSampled: boolean): OpenedLab {
   const folder = labFolderOf(source)
   const used = new UsedFiles(folder)
-  return { lab: readSource(source, notes, labRoot, used), source, notes, folder, used }
+  const read = (isMounted?: (bound: string) => boolean): OpenedLab => {
+    const notes = new Notes()
+    return { lab: readSource(source, notes, labRoot, used, isMounted), source, notes, folder, used }
+  }
+  return isSampled ? { ...read(takesChanges), reopen: read } : read()
 }
 
 /**

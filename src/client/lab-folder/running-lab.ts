@@ -139,6 +139,10 @@ export class RunningLab {
     return this.#folders().length > 0
   }
 
+  get hasMounts(): boolean {
+    return this.entities.some(({ binds }) => binds !== undefined)
+  }
+
   /** Returns whether {@link save} covers all shared folders of an entity. */
   savesAllOf(entity: TopologyEntity): boolean {
     return this.#sharedOf(entity).length === (entity.shared ?? []).length

@@ -8,6 +8,7 @@ import type { Host } from '../base/host.ts'
 import { buildImages, importLocalImages } from '../input/compose/build.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { findImages, getBuiltImage, pullImages, type PullPolicy } from '../input/lab-images.ts'
+import { chooseMounts } from '../input/lab-mounts.ts'
 import { pullImage } from '../input/pull-container.ts'
 import { type InlineTopology, type ReadOptions, readTopology } from '../input/topology-file.ts'
 import type { ConfirmOutside } from '../input/used-files.ts'
@@ -80,6 +81,7 @@ export async function readRequest(
       mountsBinds: true,
       daemon: () => setUp().then(() => service),
       getImages: (images) => setUp().then(() => getImages(images)),
+      mountLab: (lab, notes) => setUp().then(() => chooseMounts(service, lab, local === true, notes)),
       followLab: (next, lab) => setUp().then(() => withRunningLab(service, next, lab, plan)),
       countRestarts: async (next) => {
         // The image `router` needs more memory than `tiny`, which may not fit.

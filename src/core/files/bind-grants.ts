@@ -61,7 +61,7 @@ export function nextGrant(
   if (added !== undefined)
     throw new ViolinError(
       'refused',
-      `only \`violin up\` of a Compose file on its host can mount ${added.folder}`,
+      `only \`violin up\` of a lab or a Compose file on its host can mount ${added.folder}`,
       'use `shared:` for a copy of the folder'
     )
   return { folders, machines: machines.map((machine) => digestOf(machine, crypto)) }

@@ -44,6 +44,6 @@ export function isInBind({ path, others }: MachineBind, file: string): boolean {
 }
 
 /** Returns what a host must have bound itself to sync a folder. So no record can make a read-only folder writable. */
-export function permissionOf({ source, isReadOnly }: Bind): string {
+export function permissionOf({ source, isReadOnly }: Omit<Bind, 'path'>): string {
   return isReadOnly ? `.ro/${source}` : source
 }

@@ -239,12 +239,12 @@ function keptFilesOf(
 
 /** Throws ViolinError `topology-invalid`. */
 function bindsOf(entity: TopologyEntity): SpecEntity['binds'] {
-  const { name, binds, on, keep } = entity
-  if (binds === undefined || (isNamespace(entity) && on !== undefined && keep !== undefined)) return binds
+  const { name, binds, on } = entity
+  if (binds === undefined || (isNamespace(entity) && on !== undefined)) return binds
   throw new ViolinError(
     'topology-invalid',
     `${name} cannot mount a folder of its host`,
-    'give it `driver: netns`, `on:` and `keep:`, or use `shared:` for a copy of the folder'
+    'give it `driver: netns` and `on:`, or use `shared:` for a copy of the folder'
   )
 }
 

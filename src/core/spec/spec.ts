@@ -293,7 +293,7 @@ export interface SpecEntity extends EntityWords {
   readonly keptUntilChange?: true
   /** A machine with volumes has `keptSince`. */
   readonly volumes?: readonly SpecVolume[]
-  /** A machine with binds is pinned, has `keptSince`, and runs in namespaces. */
+  /** A machine with binds is pinned, and runs in namespaces. */
   readonly binds?: readonly Bind[]
   /** The id of its last rollback. Its host has prepared the files and memory of its next start under this id. */
   readonly rollback?: string

@@ -93,7 +93,7 @@ export class Binds {
     // A slice leaves a machine with `fileSets` as it is.
     if (binds === undefined || fileSets !== undefined) return null
     const machine = findByName(this.#parts.specOf(violin)?.entities ?? [], name)
-    const remedy = `run \`violin up\` with its Compose file on ${this.#parts.host.identity.name}`
+    const remedy = `run \`violin up\` with its lab or Compose file on ${this.#parts.host.identity.name}`
     if (machine === undefined || !this.#isGranted(violin.id, machine))
       return `its host has not permitted this version of it to mount ${binds[0]?.folder}; ${remedy}`
     if (isRunning) return null

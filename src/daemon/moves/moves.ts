@@ -289,6 +289,13 @@ export class Moves {
         `${name} is a device, which chooses its portal`,
         'give it another: violin network device set --help'
       )
+    // A service of Compose keeps its root, and can get another `on:` in its file. A node of a lab has neither.
+    if (entity.binds !== undefined && entity.keptSince === undefined)
+      throw new ViolinError(
+        'no-placement',
+        `${name} cannot move, because it mounts ${entity.binds[0]?.folder}`,
+        'run `violin down`, then `violin up` without --local, which mirrors the folders'
+      )
     const needs = (await this.#parts.images.needsOf([[name, image.hash]])).get(name)
     const objection = pinned ? null : hostUnsuitableReason({ ...entity, needs, on: target.id }, target)
     if (!pinned && objection === null) return

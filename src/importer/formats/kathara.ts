@@ -24,6 +24,8 @@ import { parseMac } from '../network/mac.ts'
 import type { NoteKind } from '../note-kinds.ts'
 import { bridgeCommands, portNetwork } from '../network/real-network.ts'
 
+/** The folder of a lab that all devices have at /shared. */
+export const katharaShared = 'shared'
 const confName = 'lab.conf'
 /** File with the devices that start before others: `pc2: pc1 r1`. */
 const depName = 'lab.dep'
@@ -203,7 +205,7 @@ function sharedFolderOf(folder: Folder, nodes: readonly ForeignNode[]): SharedFo
     [...commands, ...shutdown].some(({ text }) => /^[^#]*(?<![\w./])\/shared\b/.test(text))
   )
   const exists = files.length > 0 || folder.folders?.includes('shared') === true
-  return exists || isMentioned ? { path: '/shared', source: 'shared', files } : null
+  return exists || isMentioned ? { path: '/shared', source: katharaShared, files } : null
 }
 
 /** Returns the interfaces in their order. As in Kathará, the one for published ports is the last. */

@@ -1,4 +1,4 @@
-/** Decides how the bound folders of a lab follow its folder: as shared folders, or among the files of a machine. */
+/** Decides how the bound folders that are not mounted follow the folder of their lab: as shared folders, or among the files of a machine. */
 import { defaultDriver, driverTraits, type MachineDriver } from '#core/spec/drivers.ts'
 import { isEntityPath, maxSharedFolders } from '#core/spec/stored-files.ts'
 import { systemFolders } from '#topology/files.ts'
@@ -27,7 +27,7 @@ export function noteSharedFolders(nodes: readonly ForeignNode[], isInSync: boole
 }
 
 /** The files of a folder that a node binds. */
-interface BoundFolder extends NonNullable<ForeignFile['bind']> {
+export interface BoundFolder extends NonNullable<ForeignFile['bind']> {
   readonly place: Place
   readonly files: readonly ForeignFile[]
 }
@@ -108,10 +108,11 @@ function whyCopy(node: Node, { path, source, files }: BoundFolder): string | nul
 }
 
 function unmountedBindsOf(node: ForeignNode): BoundFolder[] {
-  return bindsOf(node).filter((bind) => node.shared?.some(({ path }) => path === bind.path) !== true)
+  const { shared = [], mounts = [] } = node
+  return bindsOf(node).filter((bind) => ![...shared, ...mounts].some(({ path }) => path === bind.path))
 }
 
-function bindsOf({ files: all }: ForeignNode): BoundFolder[] {
+export function bindsOf({ files: all }: ForeignNode): BoundFolder[] {
   return [...Map.groupBy(all, ({ bind }) => bind?.path).values()].flatMap((files) => {
     const { bind, place } = files[0] as ForeignFile
     return bind === undefined ? [] : { ...bind, place, files }

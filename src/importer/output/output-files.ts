@@ -67,7 +67,8 @@ export class OutputFiles {
   /** Adds the files of a node; returns path in the entity → path relative to the topology file. */
   addFiles({ name, files: own, image, foreign }: Node): Record<string, string> {
     const added = new Map<string, string>()
-    for (const { path, mode, data, place } of own) {
+    for (const { path, mode, data, place, bind } of own) {
+      if (foreign.mounts?.some((mount) => mount.path === bind?.path) === true) continue
       if (foreign.shared?.some((folder) => path.startsWith(`${folder.path}/`)) === true) continue
       const isService = image === null && (path === frrPath || path === firewallPath)
       const why = isService ? 'it must be set with `frr:` or `firewall:`' : this.#rejectionReason(path, added)

@@ -12,6 +12,7 @@ import { isToolbox } from '../container.ts'
 import { chooseBudget, type RecordBudget, tooLarge } from './budget.ts'
 import { diskWords } from '../disk.ts'
 import { type ForeignLab, type ForeignNode, type LabTool, Notes, type Place } from '../foreign.ts'
+import { type LabMounts, mountWords, withMounts } from '../formats/lab-mounts.ts'
 import { noteSharedFolders, withBindMarks, withOwnBinds } from '../formats/shared-folders.ts'
 import { AddressPool } from '../network/address-pool.ts'
 import { OutputFiles } from './output-files.ts'
@@ -62,6 +63,8 @@ export interface WriteOptions extends NodeOptions {
   readonly filesFolder: string
   /** Shared folders are kept in sync with the lab's folder; absent: they are not. */
   readonly isInSync?: boolean
+  /** Absent: no node mounts a folder. */
+  readonly mounts?: LabMounts | undefined
   /** The image `router` replaces images with tools; absent: only where the commands of a node need it. */
   readonly givesTools?: boolean
   /** For hosts that cannot run more: only plain commands select the image `router`, and a node's own binds are copies. */
@@ -126,10 +129,7 @@ function writeDraft(
   const tool = lab.tool ?? null
   // Copies of a lab get neither its folders nor its host.
   const isLive = options.isInSync === true && tool !== null && options.isMinimal !== true
-  const bound = isLive ? withOwnBinds(lab.nodes, options.driver) : lab.nodes
-  const nodes = bound
-    .map((node) => readNode(node, tool, naming, notes, { ...options, isLive }))
-    .map((node) => (isLive ? withBindMarks(node, notes) : node))
+  const nodes = readNodes(lab, naming, notes, { ...options, isLive })
   const lanNames = nameLans(nodes, naming)
   const { outside = [] } = lab
   const networks = tool === null ? networksOf(nodes) : statedNetworks(nodes, networksOf(nodes))
@@ -180,6 +180,15 @@ function writeDraft(
   return { name, yaml, execPlaces: places, nodes: byName, files: files.all }
 }
 
+/** Reads the nodes, with the form that each of their bound folders takes. */
+function readNodes(lab: ForeignLab, naming: NameAllocator, notes: Notes, options: WriteOptions): Node[] {
+  const { mounts, isLive = false, driver } = options
+  const mounting = mounts === undefined ? lab.nodes : lab.nodes.map((node) => withMounts(node, mounts))
+  return (isLive ? withOwnBinds(mounting, driver) : mounting)
+    .map((node) => readNode(node, lab.tool ?? null, naming, notes, options))
+    .map((node) => (isLive ? withBindMarks(node, notes) : node))
+}
+
 /** Returns whether the lab's name of a node works as its host name, in /etc/hosts, and in commands (client/input/names.ts). */
 function keepsName(node: Node, tool: LabTool | null): boolean {
   const { name } = node.foreign
@@ -197,10 +206,11 @@ function writesToBind({ foreign }: Node): boolean {
   return foreign.files.some(({ bind }) => bind?.isReadOnly === false)
 }
 
-/** Returns the `near:` of each node with a shared folder, which only machines on one host have in common. */
+/** Returns the `near:` of each node with a shared folder, which only machines on one host have in common. A node with mounts has `on:`. */
 function nearnessOf(nodes: readonly Node[]): Map<Node, { readonly near: readonly string[] }> {
   const [first, ...others] = nodes.filter(({ foreign }) => foreign.shared?.some(({ isOwn }) => !isOwn))
-  return new Map(first === undefined ? [] : others.map((node) => [node, { near: [first.name] }]))
+  const free = others.filter(({ foreign }) => foreign.mounts === undefined)
+  return new Map(first === undefined ? [] : free.map((node) => [node, { near: [first.name] }]))
 }
 
 /** Groups the nodes by their optional fields: a packed record repeats all files of an entity that lacks a field of the one before. */
@@ -285,6 +295,7 @@ function entitiesOf(
       ...entity,
       ...(Object.keys(files).length === 0 ? {} : { files }),
       ...draft.files.addShared(node),
+      ...mountWords(node.foreign, draft.options.mounts),
       ...(draft.options.isInSync === true && writesToBind(node) && { restart: 'on-failure' }),
       ...(run === undefined ? {} : { run }),
       ...words
@@ -361,9 +372,11 @@ function replacementImage(
   ownFiles: Readonly<Record<string, string>>,
   { options, tool }: Draft
 ): { readonly image?: string } {
+  const isInNode = (path: string): boolean =>
+    Object.hasOwn(ownFiles, path) ||
+    node.foreign.mounts?.some((one) => path.startsWith(`${one.path}/`)) === true
   const hasBashScript = node.files.some(
-    ({ path, data }) =>
-      Object.hasOwn(ownFiles, path) && isBashScript(new TextDecoder().decode(data.subarray(0, 100)))
+    ({ path, data }) => isInNode(path) && isBashScript(new TextDecoder().decode(data.subarray(0, 100)))
   )
   // A start command alone must not keep a lab from a host without the image `router`.
   const started = options.isMinimal === true ? node : withStartCommand(node, tool)

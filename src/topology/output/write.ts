@@ -155,7 +155,7 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, output: Output)
         ? undefined
         : nics.map((one, place) => fileNic(one, place, traces)),
     ...writeWords(placementWords, entity),
-    keep: entity.keep,
+    keep: entity.keep ?? (entity.binds === undefined ? undefined : false),
     driver: driver === usualDriver || driver === 'tap' ? undefined : driver,
     // With a program that forwards, the default is another image.
     image: image === tinyImage.name && click === undefined ? undefined : image,

@@ -27,6 +27,6 @@ test('a record gets no mirror with another folder, with writes, or with a furthe
 test("an edit adds no mirror, and leaves that of another owner's computer without a grant", () => {
   const edit = (formerEntities: SpecEntity[]) =>
     nextGrant(noGrant, { host, entities: [reader], formerEntities }, false, crypto)
-  assert.throws(() => edit([]), /only `violin up` of a Compose file/)
+  assert.throws(() => edit([]), /only `violin up` of a lab or a Compose file/)
   assert.deepEqual(edit([reader]), noGrant)
 })

@@ -231,7 +231,7 @@ test('only the own `up` of a Compose file grants a folder, and another owner can
     entities: topology.entities.map((one) => ({ ...one, ...words }))
   })
   await api.plan({ topology: changed({ env: { EDITED: '1' } }) })
-  const message = /only `violin up` of a Compose file/
+  const message = /only `violin up` of a lab or a Compose file/
   await assert.rejects(api.plan({ topology: changed({ binds: [{ path: '/app', folder: work }] }) }), {
     message
   })

@@ -224,7 +224,7 @@ test('only the own `up` grants a mirror, and it ends when another owner changes 
   await api.plan({ topology: changed({ env: { EDITED: '1' } }) })
   for (const words of [{ volumes }, { container: {} }])
     await assert.rejects(api.plan({ topology: changed(words) }), {
-      message: /only `violin up` of a Compose file/
+      message: /only `violin up` of a lab or a Compose file/
     })
 
   await home.violin('share', 'owned', '--with', 'far', '--role', 'owner')

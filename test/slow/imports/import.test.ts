@@ -374,7 +374,7 @@ test('shutdown scripts run, and /shared is in sync after `save`, `stop`, `apply`
     'shared.shutdown': 'echo all >>/shared/$(hostname).log\n'
   })
   const shared = (name: string): string => readFileSync(join(folder, 'shared', name), 'utf8')
-  await apply(folder, '--local')
+  await apply(folder)
   await inside(home, 'diary/a', 'sh', '-c', 'echo 1 >/shared/one; ln -s /etc/passwd /shared/link')
   const { stderr } = succeeded(await home.runViolin(['save', 'diary', folder]))
   assert.equal(shared('one'), '1\n')
@@ -383,7 +383,7 @@ test('shutdown scripts run, and /shared is in sync after `save`, `stop`, `apply`
   assert.deepEqual([shared('log'), shared('a.log')], ["it's a\n", 'all\n'])
   await inside(home, 'diary/b', 'sh', '-c', 'echo 2 >/shared/two; touch /mark')
   lay('diary', { 'shared/three': '3\n' })
-  await apply(folder, '--local')
+  await apply(folder)
   assert.equal(await inside(home, 'diary/b', 'sh', '-c', 'cd /shared; cat /mark one two three'), '1\n2\n3')
   await home.violin('down', 'diary')
   assert.equal(shared('b.log'), 'all\n')
@@ -400,12 +400,12 @@ test('/shared and the lab follow each other without a command, also across a res
     await until('the script', run, ({ status }) => status === 0)
     await until('the answer', said, (text) => text.includes(word))
   }
-  assert.doesNotMatch(await apply(folder, '--local'), /files \(/)
+  assert.doesNotMatch(await apply(folder), /files \(/)
   await say('second')
   await home.stopDaemon()
   await home.startDaemon()
   await say('third')
-  assert.doesNotMatch(await home.violin('plan', folder, '--driver', 'netns', '--local'), /restart/)
+  assert.doesNotMatch(await home.violin('plan', folder, '--driver', 'netns'), /restart/)
   assert.equal((await copiers()).length, 1)
   await remove(home, 'live')
   await until('the end of the copying', copiers, ({ length }) => length === 0)
@@ -445,7 +445,7 @@ test('a folder that nodes of containerlab share reaches the lab, except for .git
       'name: binds\ntopology:\n  defaults: { kind: linux, binds: [data/common:/work, empty:/out] }\n  nodes: { a: {}, b: {} }\n'
   })
   mkdirSync(join(folder, 'empty'))
-  await apply(folder, '--local')
+  await apply(folder)
   await inside(
     home,
     'binds/b',

@@ -12,12 +12,14 @@ import { buildTreeTool, checkDatabase, startWriter, treeToolPath } from '../../s
 import { inside, meshOf, succeeded, until } from '../../support/world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-lab-mirror-'))
-const mesh = await meshOf('p1')
+// With a second member, namespaces get mirrors instead of mounts.
+const mesh = await meshOf('p1', 'drained')
 after(async () => {
   await mesh[Symbol.asyncDispose]()
   rmSync(work, { recursive: true, force: true })
 })
 const home = mesh.host('p1')
+await mesh.host('drained').violin('drain')
 const layer = await layerOf([['bin/busybox', readFileSync(busyboxPath), { mode: 0o755 }]])
 const config = {
   Cmd: ['/bin/busybox', 'sh', '-c', 'trap "echo bye >/data/last; exit" TERM; sleep 1000 & wait']

@@ -9,12 +9,14 @@ import { giveRouterImage } from '../../images/router-image.ts'
 import { exec, inside, meshOf, remove, succeeded, until } from '../../support/world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-lab-tools-'))
-const mesh = await meshOf('p1')
+// With a second member, namespaces get mirrors instead of mounts.
+const mesh = await meshOf('p1', 'drained')
 after(async () => {
   await mesh[Symbol.asyncDispose]()
   rmSync(work, { recursive: true, force: true })
 })
 const home = mesh.host('p1')
+await mesh.host('drained').violin('drain')
 const read = (path: string): string => readFileSync(join(work, path), 'utf8')
 const addresses = async (): Promise<string> => succeeded(await home.run(['ip', '-4', 'address'])).stdout
 

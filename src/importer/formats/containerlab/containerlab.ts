@@ -27,7 +27,7 @@ import {
   type ForeignImage,
   type ForeignLab,
   type ForeignNode,
-  type Notes,
+  Notes,
   type Place,
   type ForeignPort
 } from '../../foreign.ts'
@@ -92,7 +92,7 @@ export function readContainerlab(
   const managed = machines.filter((node) => isManaged(lab, node, links.get(node)))
   const management = managementOf(lab, managed)
   const aliases = aliasCommands(lab, managed)
-  const name = lab.content.name.replaceAll(/__git(?:Branch|Hash)__/g, 'none')
+  const name = nameOf(lab)
   const context: Context = { lab, name, folder, aliases, management }
   checkBindSizes(
     folder,
@@ -119,6 +119,24 @@ export function readContainerlab(
     hostAddress: gatewayOf(lab, managed),
     ...certificatesOf(lab, name, machines, folder)
   }
+}
+
+/** Returns the paths of the binds and env files in a containerlab file, relative to its folder. Throws `topology-invalid`. */
+export function namedPathsOf(
+  text: string,
+  file: string,
+  env: Readonly<Record<string, string | undefined>>
+): string[] {
+  const lab = readWithoutTemplates(expandVariables(text, env), file, new Notes())
+  const name = nameOf(lab)
+  return Object.keys(lab.content.topology.nodes).flatMap((node) => [
+    ...bindsOf({ lab, name }, node).map(({ local }) => local),
+    ...lab.all(node, 'env-files').map(({ value }) => localPath(expandMagic(value, name, node)))
+  ])
+}
+
+function nameOf({ content }: ContainerlabFile): string {
+  return content.name.replaceAll(/__git(?:Branch|Hash)__/g, 'none')
 }
 
 function readNode(
@@ -300,7 +318,7 @@ function noteStartupConfig(lab: ContainerlabFile, name: string): void {
 }
 
 /** Returns the binds of a node, with one for the `startup-config` of FRR. */
-function bindsOf({ lab, name: labName }: Context, name: string): Bind[] {
+function bindsOf({ lab, name: labName }: Pick<Context, 'lab' | 'name'>, name: string): Bind[] {
   const kind = lab.kindOf(name)
   const config = lab.first(name, 'startup-config')
   const binds = [
