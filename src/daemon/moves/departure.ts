@@ -25,6 +25,7 @@ import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 import type { TrashCommands } from '../violins/trash-commands.ts'
 import { olderHostProblem } from '../peers/older-host.ts'
+import { untilJobsEnd } from './unfinished-jobs.ts'
 import type { DryRuns } from '../violins/dry-run/dry-runs.ts'
 
 /** Time limit for slices to stop. If one takes longer, the departure is aborted. */
@@ -66,13 +67,15 @@ export class Departure {
    * `trash-full` unless `discard`.
    */
   async *drain(timeoutMs: number, discard: boolean = false): AsyncGenerator<Progress, void, void> {
+    const endsAt = performance.now() + timeoutMs
     this.#assertNoOlderSpare()
+    yield* this.#untilJobsEnd(timeoutMs)
     yield* this.#warnOfSharedFolders()
     yield* this.#checkTrash(discard)
     this.draining = true
     await this.#publishState()
     yield { kind: 'step', text: `${this.#parts.host.identity.name} accepts no new machines` }
-    yield* this.#handOverAll(timeoutMs, 'all')
+    yield* this.#handOverAll(endsAt - performance.now(), 'all')
     const remaining = this.#runningHere()
     const kept = this.#parts.reconciler
       .keptHere()
@@ -135,6 +138,19 @@ export class Departure {
   }
 
   /** Must run before other hosts learn of the drain, because they take machines over at once. */
+  async *#untilJobsEnd(timeoutMs: number): AsyncGenerator<Progress, void, void> {
+    const { records, reconciler, statuses, host } = this.#parts
+    const deadline = AbortSignal.timeout(timeoutMs)
+    for (const violin of [...records.view.violins.values()]) {
+      const machines = reconciler
+        .entitiesToRun(violin.id)
+        .filter((name) => this.#objectionToMove(violin.id, name) === null)
+      const movers = { violin, machines, from: host.identity.id }
+      yield* untilJobsEnd(statuses, movers, 'no machine has moved', deadline)
+    }
+  }
+
+  /** Must also run before other hosts learn of the drain. */
   *#warnOfSharedFolders(): Generator<Progress, void, void> {
     const { reconciler, host } = this.#parts
     for (const { violin, entity, name } of this.#runningHere()) {
@@ -232,6 +248,7 @@ export class Departure {
       )
     }
     yield* this.#giveUpSharedFolders(stop)
+    yield* this.#awaitJobsBeforeLeaving(stop)
     yield* this.#warnOfSharedFolders()
     const { draining } = this
     this.draining = true
@@ -299,7 +316,17 @@ export class Departure {
     yield { kind: 'warning', text: `giving up this host's part of ${which}` }
   }
 
-  /** Shared folders do not move either. */
+  /** Waits for the jobs of this host. With `stop`, their time-out is only a warning. */
+  async *#awaitJobsBeforeLeaving(stop: boolean): AsyncGenerator<Progress, void, void> {
+    try {
+      yield* this.#untilJobsEnd(moveTimeoutMs)
+    } catch (error: unknown) {
+      if (!stop) throw error
+      yield { kind: 'warning', text: 'unfinished jobs start from their beginning on other hosts' }
+    }
+  }
+
+  /** Shared folders do not move with their machines. */
   async *#giveUpSharedFolders(stop: boolean): AsyncGenerator<Progress, void, void> {
     const folders = listFirst(await this.#parts.reconciler.sharedHere(), maxNamed)
     if (folders === '') return

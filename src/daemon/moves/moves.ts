@@ -77,7 +77,7 @@ export class Moves {
     const { records, peers, violins, changes } = this.#parts
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
-    yield* untilJobsEnd(this.#parts.statuses, violins.findOwned(name), entityName, deadline)
+    yield* this.#untilJobsEnd(violins.findOwned(name), entityName, deadline)
     const before = violins.findOwned(name)
     const { target, members } = await this.#findTarget(to, before)
     if (await this.#hasOverlayFiles(before, entityName)) assertUpgraded(records, target.id, lacksOverlays)
@@ -107,6 +107,11 @@ export class Moves {
     yield { kind: 'step', text: `version ${violin.version} is stored` }
     yield* changes.distribute(violin)
     yield* this.#followMove(violin, request, { target, formerHosts, startedAt, deadline })
+  }
+
+  #untilJobsEnd(violin: ViolinView, moved: string, deadline: AbortSignal): ReturnType<typeof untilJobsEnd> {
+    const machines = movingWith(violin.spec as Spec, moved).map(({ name }) => name)
+    return untilJobsEnd(this.#parts.statuses, { violin, machines }, `${moved} has not moved`, deadline)
   }
 
   /** Reports the progress of a move that is signed. Throws ViolinError. */

@@ -1,7 +1,7 @@
 /** The ends of `violin one-off`, and the jobs that must not run twice. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { after, test } from 'node:test'
+import { after, test, type TestContext } from 'node:test'
 import { writeFiles } from '../../daemon/up.ts'
 import { scratchFolder } from '../../support/scratch-folder.ts'
 import { meshOf, refused, show, succeeded, until } from '../../support/world.ts'
@@ -59,29 +59,70 @@ for (const words of [
     await h1.violin('down', name, '--yes')
   })
 
-test('a move waits for an unfinished job, and moves nothing after its time-out', async (t) => {
+const jobOf = async (name: string) => (await show(h1, name)).entities.find((one) => one.name === 'job')
+
+/** Starts a job that ends when it finds /tmp/go. */
+async function startJob(t: TestContext, name: string): Promise<void> {
   const script = 'echo begun; until [ -e /tmp/go ]; do sleep 0.1; done'
   const folder = writeFiles(scratchFolder(t), {
-    'compose.yaml': `name: slow
+    'compose.yaml': `name: ${name}
 services:
   job: { ${image}, command: [sh, -c, '${script}'], x-violin: { restart: failover } }
   web: { ${image}, command: sleep 999, depends_on: { job: { condition: service_completed_successfully } } }`
   })
   await h1.violin('up', folder, '--no-wait')
-  const job = async () => (await show(h1, 'slow')).entities.find(({ name }) => name === 'job')
-  const hostOfJob = async () => (await job())?.host
-  await until('the start of the job', job, (one) => one?.state === 'running')
-  const first = await hostOfJob()
+  await until(
+    'the start of the job',
+    () => jobOf(name),
+    (job) => job?.state === 'running'
+  )
+}
+
+const endJobSoon = (name: string) => h1.violin('exec', `${name}/job`, '--', 'sh', '-c', 'sleep 4; touch /tmp/go')
+
+/** Ends the job during a command that moves it, and expects that the new host does not start it again. */
+async function assertOneRun(name: string, moving: Promise<unknown>, formerHost: unknown): Promise<void> {
+  await Promise.all([moving, endJobSoon(name)])
+  assert.notEqual((await jobOf(name))?.host, formerHost)
+  assert.equal((await h1.violin('logs', `${name}/job`)).match(/begun/g)?.length, 1)
+  await h1.violin('down', name, '--yes')
+}
+
+test('a move waits for an unfinished job, and moves nothing after its time-out', async (t) => {
+  await startJob(t, 'slow')
+  const first = (await jobOf('slow'))?.host
   const move = ['migrate', 'slow/job', '--to', first === 'h1' ? 'h2' : 'h1']
   refused(
     await h1.runViolin([...move, '--timeout', '2s']),
     /job has not moved, because the job job still runs/
   )
-  assert.equal(await hostOfJob(), first)
-  const moving = h1.violin(...move)
-  await h1.violin('exec', 'slow/job', '--', 'sh', '-c', 'sleep 2; touch /tmp/go')
-  await moving
-  assert.notEqual(await hostOfJob(), first)
-  assert.equal((await h1.violin('logs', 'slow/job')).match(/begun/g)?.length, 1)
-  await h1.violin('down', 'slow', '--yes')
+  assert.equal((await jobOf('slow'))?.host, first)
+  await assertOneRun('slow', h1.violin(...move), first)
+})
+
+test('a drain waits for an unfinished job, and moves nothing after its time-out', async (t) => {
+  await startJob(t, 'drained')
+  const first = (await jobOf('drained'))?.host ?? assert.fail()
+  const host = lab.host(first)
+  t.after(() => host.violin('drain', '--off'))
+  refused(
+    await host.runViolin(['drain', '--timeout', '2s']),
+    /no machine has moved, because the job job still runs/
+  )
+  assert.doesNotMatch(await host.violin('hosts'), /draining/)
+  await assertOneRun('drained', host.violin('drain'), first)
+})
+
+test('a host leaves after the end of its job', async (t) => {
+  await startJob(t, 'left')
+  await Promise.all([h1.violin('migrate', 'left/job', '--to', 'h2'), endJobSoon('left')])
+  await h1.violin('restart', 'left/job', '--no-wait')
+  await until(
+    'the second run',
+    () => jobOf('left'),
+    (job) => job?.state === 'running' && job.program?.state === 'running'
+  )
+  const [{ stderr }] = await Promise.all([lab.host('h2').runViolin(['leave', '--yes']), endJobSoon('left')])
+  assert.match(stderr, /waits until the job job has ended[^]*moved left\/job/)
+  await h1.violin('wait', 'left/job', '--for', 'exit')
 })
