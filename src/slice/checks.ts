@@ -1,4 +1,4 @@
-/** Runs the check of `ready:` and the health check of a service, for all drivers. core/status/health.ts decides. */
+/** Runs the check of `ready:` and the health checks of services and images, for all drivers. core/status/health.ts decides. */
 import { reasonOf } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { redactOutput } from '#core/base/secrets.ts'
@@ -17,7 +17,6 @@ import type { ImageProgram } from '#images/container/program.ts'
 import { toolsOf } from '#images/layout.ts'
 import type { ProgramResult } from '#process/sessions/program-result.ts'
 import { launchCommand } from './machines/launch.ts'
-import { healthPath } from './machines/program-script.ts'
 
 const maxOutputLength = 200
 /** Pause after an attempt that says nothing about the program. */
@@ -47,10 +46,22 @@ export function healthCheckOf(entity: SpecEntity, program: ImageProgram | null):
   }
 }
 
+/** Returns the check of the image for a machine that is no service. Like `ready:`, it has only probes. */
+export function imageCheckOf(entity: SpecEntity, health: NonNullable<ImageProgram['health']>): Check {
+  return {
+    argv: withShortOutput(entity, 'image', health.argv),
+    timings: {
+      ...readyTimings,
+      timeoutMs: health.timeoutSeconds * 1_000,
+      probingMs: health.limitSeconds * 1_000
+    }
+  }
+}
+
 /** A check can print a whole page, and leave a process behind that has its output open. */
 function withShortOutput(entity: SpecEntity, name: string, argv: readonly string[]): string[] {
   const tools = toolsOf(entity)
-  const file = `${healthPath}.${name}`
+  const file = `/run/violin/health.${name}`
   const script = `"$@" >${file} 2>&1 </dev/null || { ${tools}/tail -c 1000 ${file} | ${tools}/tail -n 2; exit 1; }`
   return [`${tools}/sh`, '-c', script, 'sh', ...argv]
 }
@@ -60,7 +71,7 @@ export interface CheckLoopParts {
   /** Returns null if the machine was frozen or paused meanwhile. Throws if it cannot run the check. */
   readonly run: (argv: readonly string[], signal: AbortSignal) => Promise<ProgramResult | null>
   /** Called after each attempt. */
-  readonly onResult: (health: Health, output: string) => void
+  readonly onResult: (health: Health, output: string, isPassed: boolean) => void
 }
 
 export class CheckLoop {
@@ -112,10 +123,15 @@ export class CheckLoop {
     if (stopped.aborted) return
     const now = performance.now()
     if (result === null) return this.#schedule(before, { ...attempt, at: now + retryMs }, stopped)
-    const health = healthAfter(timings, before, attempt, result.status === 0, now)
+    const isPassed = result.status === 0
+    const health = healthAfter(timings, before, attempt, isPassed, now)
     this.#health = health
     this.#schedule(health, nextAttempt(health, now, attempt), stopped)
     const output = timeout.aborted ? `no result within ${timings.timeoutMs / 1_000} s` : result.stdout
-    onResult(health, printable(redactOutput(output.trim().replaceAll('\n', ' '), env), maxOutputLength))
+    onResult(
+      health,
+      printable(redactOutput(output.trim().replaceAll('\n', ' '), env), maxOutputLength),
+      isPassed
+    )
   }
 }

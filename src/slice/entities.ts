@@ -74,7 +74,6 @@ import { findBinds, takeSharedFolder, volumeEntry } from './machines/volumes.ts'
 import { openBindStore } from './machines/binds/store.ts'
 import { pauseSession } from './copies/pause-session.ts'
 import { RunChecks } from './run-checks.ts'
-import { isService } from '#core/spec/service-words.ts'
 
 /** Maximum number of machines that boot at the same time, because booting needs much processor time. */
 const maxBoots = 4
@@ -622,6 +621,7 @@ export class Entities {
       macs: this.#ports.macsOf(spec),
       names: this.#names.rowsFor(spec),
       clockOffsetS: () => health.clockOffsetS,
+      checkStart: (check) => checking.checks.checkStart(check),
       ...files,
       ...this.#ports.wiring(entry, ports, () => run?.spec ?? spec),
       sysfs: (namespaceFd) => options.sysfs(entry.name, namespaceFd),
@@ -679,7 +679,8 @@ export class Entities {
     const checks = new RunChecks({
       spec,
       health,
-      program: isService(spec) ? program() : null,
+      program,
+      pollProgram: () => entry.run?.machine.checkProgram?.(),
       run: (argv, signal) => runCheck(entry, this.hold, argv, signal),
       hasMoved: () => hasMovedHere(moved, entry.name),
       onWaiting: (reason) => this.#handleState(entry, current(), 'booting', reason),
@@ -705,7 +706,6 @@ export class Entities {
         health.setProgram(report)
         run()?.checks.programChanged()
       },
-      programFails: () => this.#handleFailingProgram(entry, run()),
       output: (source, bytes) => output.write(source, bytes),
       diskFull: (isFull) => health.setDiskFull('space', isFull),
       killed: (programs, limitMiB) => this.#handleKills(entry, run(), { programs, limitMiB })

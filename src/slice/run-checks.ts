@@ -1,11 +1,14 @@
-/** Connects the checks of one run of a machine (checks.ts) to its state. */
+/** Connects the checks of one run of a machine (checks.ts, start-checks.ts) to its state. */
+import { isService } from '#core/spec/service-words.ts'
 import type { Health } from '#core/status/health.ts'
-import type { ProgramReport } from '#core/status/program.ts'
+import type { ProgramReport, StartCheck } from '#core/status/program.ts'
 import { readyNotice } from '#core/status/reasons.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { type Check, CheckLoop, type CheckLoopParts, healthCheckOf, readyCheckOf } from './checks.ts'
 import type { SliceEntity } from './contract.ts'
+import { watchedProgram } from './machines/watched-program.ts'
 import type { RunHealth } from './run-health.ts'
+import { awaitImageHealth, awaitStability } from './start-checks.ts'
 
 /** After this time, the reason of a machine quotes its check of `ready:`. Hosts sign each new reason, so only once. */
 const slowReadyMs = 10_000
@@ -14,12 +17,14 @@ const movedReadyMs = 120_000
 
 export interface RunChecksParts extends Pick<CheckLoopParts, 'run'> {
   readonly spec: SliceEntity
-  readonly program: ImageProgram | null
+  readonly program: () => ImageProgram | null
   readonly health: RunHealth
+  /** Makes a driver that polls the program report it now. */
+  readonly pollProgram: () => void
   readonly hasMoved: () => boolean
   readonly onWaiting: (reason: string) => void
   readonly onReady: () => void
-  /** The program has failed for good, so only a user can still make the machine ready. */
+  /** The program has failed for good or keeps failing, so only a user can still make the machine ready. */
   readonly onProgramFailure: () => void
   readonly onMoveFailure: (reason: string) => void
 }
@@ -28,6 +33,7 @@ export class RunChecks {
   readonly #parts: RunChecksParts
   readonly #ready: CheckLoop | null
   readonly #service: CheckLoop | null
+  readonly #stopped = new AbortController()
   #isReady = false
   #isQuoted = false
   /** Its scripts have ended, so it serves sessions. */
@@ -41,8 +47,25 @@ export class RunChecks {
     const loopOf = (check: Check | null, onResult: CheckLoopParts['onResult']): CheckLoop | null =>
       check && new CheckLoop(check, { env: spec.env, run, onResult })
     this.#ready = loopOf(readyCheckOf(spec), (result, output) => this.#handleReady(result, output))
-    this.#service = loopOf(healthCheckOf(spec, program), (result, output) => health.setCheck(result, output))
+    this.#service = loopOf(healthCheckOf(spec, isService(spec) ? program() : null), (result, output) =>
+      health.setCheck(result, output)
+    )
     if (this.#service !== null) health.setCheck({ state: 'starting', isPending: true }, '')
+  }
+
+  /** Implements `checkStart` of a driver's setup. */
+  async checkStart(check: StartCheck): Promise<string[]> {
+    const { spec, program, health, run, pollProgram, onProgramFailure } = this.#parts
+    const readReport = (): ProgramReport | null => {
+      pollProgram()
+      return health.report
+    }
+    const parts = { spec, run, readReport, stopped: this.#stopped.signal }
+    if (check === 'health') return awaitImageHealth(parts, watchedProgram(spec, program())?.health ?? null)
+    await awaitStability(parts, () => {
+      if (!this.#hasBooted) onProgramFailure()
+    })
+    return []
   }
 
   /** Handles that the scripts of the machine have ended. Returns false while it waits for `ready:`. */
@@ -69,6 +92,7 @@ export class RunChecks {
 
   stop(): void {
     this.#hasBooted = false
+    this.#stopped.abort()
     this.#ready?.stop()
     this.#service?.stop()
   }

@@ -6,6 +6,11 @@ export function namesProgram({ entrypoint, command }: ContainerSettings = {}): b
   return (entrypoint ?? command) !== undefined
 }
 
+/** `unless-ended`: as `on-failure`, but not after SIGINT or SIGTERM. */
+export function respawnOf(container?: ContainerSettings): 'always' | 'on-failure' | 'never' | 'unless-ended' {
+  return container?.respawn ?? (namesProgram(container) ? 'unless-ended' : 'never')
+}
+
 /** Returns whether a name can be that of a variable in `env:`. */
 export function isVariableName(name: string): boolean {
   return /^[A-Za-z_][\w.-]*$/.test(name)

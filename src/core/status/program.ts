@@ -43,10 +43,26 @@ export interface ProgramStatus extends ProgramReport {
 
 /** The start of a machine waits until its `command:` or `click:` has run for this time. */
 export const provenSeconds = 2
+/** A program that keeps failing for this time after `run:` cannot start. Until then it may be waiting for another machine. */
+const patienceMs = 15_000
 /** After a program has run for this time, its earlier restarts need no attention. */
 export const settledMs = 60_000
 /** This many recent restarts are a loop. */
 export const loopRestarts = 3
+
+/** The checks for which the start of a machine waits. `health` is that of its image. */
+export type StartCheck = 'health' | 'stability'
+
+/** Judges two reports that are {@link provenSeconds} apart. A program that has ended for good is stable, too. */
+export function stabilityOf(
+  first: ProgramReport | null,
+  second: ProgramReport | null,
+  waitedMs: number
+): 'stable' | 'waiting' | 'failing' {
+  const isRestarting = first?.state === 'restarting' || second?.state === 'restarting'
+  if (!isRestarting && first?.restarts === second?.restarts) return 'stable'
+  return waitedMs < patienceMs ? 'waiting' : 'failing'
+}
 
 /** Reads a line of slice/machines/program.sh, such as `restarting 1 0`; null: it is not valid. */
 export function parseProgramReport(line: string): ProgramReport | null {

@@ -20,7 +20,7 @@ import { assertDriverBoots } from '#core/layout/placement/image-needs.ts'
 import { diskImageFormat } from '#core/spec/image.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
-import type { ProgramReport } from '#core/status/program.ts'
+import type { ProgramReport, StartCheck } from '#core/status/program.ts'
 import type { TreeSender } from '#process/copy/rounds.ts'
 import type { ProgramResult, RunOptions } from '#process/sessions/program-result.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
@@ -68,6 +68,11 @@ export interface MachineSetup {
    * start when this resolves, with warnings.
    */
   readonly beforePrograms?: (() => Promise<readonly string[]>) | undefined
+  /**
+   * Called with `health` after the start of the program or init, and with `stability` after `run:`. The machine serves sessions meanwhile.
+   * Its start continues when this resolves, with warnings. It never resolves for a machine that has failed or stops.
+   */
+  readonly checkStart?: (check: StartCheck) => Promise<readonly string[]>
   /** Returns the seconds by which a fault has set its clock ahead; absent: 0. */
   readonly clockOffsetS?: () => number
   /** Connects a vNIC to the forwarder; called once for each. */
@@ -138,8 +143,6 @@ export interface MachineEvents {
   /** Replaces `running` if `run:` or the start of the services has failed. The machine stays up, and serves sessions. */
   scriptFailed(reason: string): void
   program(report: ProgramReport): void
-  /** Its program cannot start. The start of the machine continues when the program stays up and is ready. */
-  programFails(): void
   /** Output precedes the reports of all that happened after it was written. */
   output(source: OutputSource, bytes: Uint8Array): void
   /** Reports whether it has run out of space for its files (full-disk.ts). */

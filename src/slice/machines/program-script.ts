@@ -1,12 +1,11 @@
-/** Generates the scripts that start, check and stop the watched program of a machine, for all drivers. */
+/** Generates the scripts that start and stop the watched program of a machine, for all drivers. */
 import { quote, withVariables } from '#core/base/shell.ts'
 import { programStatePath as statePath, reportsPath } from '#core/routing/config-paths.ts'
 import { outputPipe } from '#core/run/machine-output.ts'
 import { isNamespace } from '#core/spec/drivers.ts'
-import { namesProgram } from '#core/spec/programs.ts'
+import { respawnOf } from '#core/spec/programs.ts'
 import { isOneOff, isService, stopGraceMs } from '#core/spec/service-words.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { provenSeconds } from '#core/status/program.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsOf } from '#images/layout.ts'
 import { readShellFile } from '#process/shell-file.ts'
@@ -19,21 +18,15 @@ export const faultMs = 10_000
 /** The pause before a restart doubles from one second up to this, and is reset by a run of {@link stableSeconds}. */
 const maxPauseSeconds = 30
 const stableSeconds = 10
-/** A program that keeps failing for this time after `run:` cannot start. Until then it may be waiting for another machine. */
-const patienceSeconds = 15
 /** A program that ends within this time after its start has failed. */
 const earlyEndMs = 300
 const pollMs = 100
-
-/** {@link commandCheck} exits with this status while the program cannot start. src/guest/first repeats the number. */
-export const failingStatus = 75
 
 export const pidPath = '/run/violin/program.pid'
 /** Exists while the program is to stay paused. */
 export const pausedPath = '/run/violin/program.paused'
 /** The ids of the processes that hold the paused program. */
 const holdersPath = '/run/violin/program.holders'
-export const healthPath = '/run/violin/health'
 /** Empty during the start, then perhaps `judged`, and at last `stopped`. */
 const phasePath = '/run/violin/program.phase'
 
@@ -47,29 +40,12 @@ export function untraceScript(entity: Pick<SpecEntity, 'driver'>): string {
   return `[ ! -s ${holdersPath} ] || ${programScriptPath(entity)} untrace >/dev/null`
 }
 
-/** `unless-ended`: as `on-failure`, but not after SIGINT or SIGTERM. */
-function respawnOf({ container }: SpecEntity): 'always' | 'on-failure' | 'never' | 'unless-ended' {
-  return container?.respawn ?? (namesProgram(container) ? 'unless-ended' : 'never')
+/** Returns the command that ends the start of the program, after which the pauses between its restarts grow. */
+export function judgedCommand(entity: Pick<SpecEntity, 'driver'>): string[] {
+  return [programScriptPath(entity), 'judged']
 }
 
-/** Returns the script that follows `run:`, and fails if a program without `respawn:` keeps failing; empty: it needs none. */
-export function commandCheck(entity: SpecEntity, program: ImageProgram | null): string {
-  if (program === null || respawnOf(entity) !== 'unless-ended' || entity.container?.boot === 'init') return ''
-  const script = withVariables(readShellFile('prove-program.sh', import.meta.url), {
-    tools: toolsOf(entity),
-    state_file: statePath,
-    phase_file: phasePath,
-    proven_seconds: provenSeconds,
-    patience_seconds: patienceSeconds,
-    failing_status: failingStatus
-  })
-  return `${script}\n`
-}
-
-/**
- * Returns a shell script: without an argument it starts the program, and prints a warning if its health check
- * fails. With `stop` it stops the program.
- */
+/** Returns a shell script: without an argument it starts the program, and with `stop` it stops the program. */
 export function programScript(entity: SpecEntity, program: ImageProgram): string {
   const tools = toolsOf(entity)
   const script = withVariables(readShellFile('program.sh', import.meta.url), {
@@ -78,7 +54,7 @@ export function programScript(entity: SpecEntity, program: ImageProgram): string
     violin_start: isService(entity) ? (entity.starts ?? 0) : '',
     violin_end_file: '/var/lib/violin/program.ended',
     violin_stop_signal: program.stopSignal,
-    violin_respawn: respawnOf(entity),
+    violin_respawn: respawnOf(entity.container),
     violin_max_restarts: entity.container?.service?.maxRestarts ?? '',
     violin_output: outputPipe('program'),
     violin_pid_file: pidPath,
@@ -104,8 +80,7 @@ export function programScript(entity: SpecEntity, program: ImageProgram): string
       ? `exec_program() { exec ${tools}/sleep ${2 ** 31 - 1}; }`
       : `exec_program() { launch ${program.argv.map(quote).join(' ')}; }`,
     ['prepare() { :', ...settingLines(entity), ...nameServerLines(entity, program), '}'].join('\n'),
-    script,
-    ...healthLines(tools, program.health)
+    script
   ]
   return `${lines.join('\n')}\n`
 }
@@ -121,21 +96,4 @@ function settingLines({ container }: SpecEntity): string[] {
 function nameServerLines(entity: SpecEntity, { ports }: ImageProgram): string[] {
   const flag = ports.some((port) => /^53(?:\/|$)/.test(port)) ? ' --service-has-port-53' : ''
   return isService(entity) ? [`${nameServerFile(entity).path}${flag} </dev/null >/dev/null 2>&1`] : []
-}
-
-/** Returns the lines that wait for a health check while the process `$id` runs. */
-export function healthLines(tools: string, health: ImageProgram['health']): string[] {
-  if (health === null) return []
-  const check = `${tools}/timeout ${health.timeoutSeconds} ${health.argv.map(quote).join(' ')}`
-  return [
-    'tries=0',
-    `until ${check} >${healthPath} 2>&1; do`,
-    `  if [ $((tries += 1)) -ge ${health.limitSeconds} ] || ! [ -e "/proc/$id/exe" ]; then`,
-    `    output=$(${tools}/tail -n 3 ${healthPath})`,
-    '    echo "the health check of its image fails${output:+: }"$output',
-    '    break',
-    '  fi',
-    `  ${tools}/sleep 1`,
-    'done'
-  ]
 }

@@ -244,6 +244,11 @@ case $1 in
     watch_program
     exit
     ;;
+  judged)
+    # Keeps the phase `stopped`.
+    [ -s "$violin_phase_file" ] || echo judged >"$violin_phase_file"
+    exit
+    ;;
   pause)
     : >"$violin_paused_file" && repeat try_pause
     exit
@@ -306,5 +311,3 @@ prepare
 "$violin_tools/start-stop-daemon" -S -b -p "$violin_pid_file" -x "$0" -- watch || exit
 until read -r id <"$violin_pid_file" || has_ended; do "$violin_tools/usleep" 10000; done
 "$violin_tools/usleep" "$violin_early_end_us"
-# The slice reports this end, and a health check cannot succeed.
-if has_ended && [ "$violin_respawn" = never ]; then exit 0; fi

@@ -9,7 +9,7 @@ const noProgram = programOf({ os: 'linux', architecture: '', rootfs: { diff_ids:
 export function watchedProgram({ container }: SpecEntity, ofImage: ImageProgram | null): ImageProgram | null {
   const program = ofImage ?? (container?.plainImage === true ? withSettings(noProgram, container) : null)
   if (program === null || program.argv.length === 0) return null
-  // The slice runs these checks (slice/checks.ts).
+  // These words replace the wait for the health check of the image.
   return (container?.ready ?? container?.service) === undefined ? program : { ...program, health: null }
 }
 

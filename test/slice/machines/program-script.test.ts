@@ -14,18 +14,7 @@ import { needs } from '../../support/abilities.ts'
 import { launcherFile } from '#slice/machines/launch.ts'
 
 const options = { ...needs('the guest system'), timeout: 60_000 }
-const commands = [
-  'sh',
-  'usleep',
-  'mkdir',
-  'awk',
-  'start-stop-daemon',
-  'tail',
-  'timeout',
-  'sleep',
-  'setsid',
-  'date'
-]
+const commands = ['sh', 'usleep', 'mkdir', 'awk', 'start-stop-daemon', 'sleep', 'setsid', 'date']
 
 /** Returns functions that start and stop the program, and return the printed warnings and the program's log. */
 function machine(
@@ -66,17 +55,4 @@ test('a program runs in its folder with its variables until it gets its stop sig
 
 test('a missing program is named in its output', options, (t) => {
   assert.deepEqual(machine(t, { Cmd: ['/no/such'] }).start(), ['', '/no/such: not found'])
-})
-
-test('a failing health check is reported, and a good one is not', options, (t) => {
-  const health = (line: string): string | undefined => {
-    const check = { Test: ['CMD-SHELL', line], Interval: 1e9, Retries: 1 }
-    const { start, stop } = machine(t, { Cmd: ['/bin/sleep', '20'], Healthcheck: check })
-    const [warning] = start()
-    stop()
-    return warning
-  }
-  assert.equal(health('true'), '')
-  assert.equal(health('echo bad; false'), 'the health check of its image fails: bad')
-  assert.equal(health('false'), 'the health check of its image fails')
 })

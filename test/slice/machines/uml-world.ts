@@ -115,7 +115,6 @@ function startGuest(
       up: () => undefined,
       failed: () => undefined,
       program: () => undefined,
-      programFails: () => undefined,
       output: (source, bytes) => void (output[source] += Buffer.from(bytes).toString()),
       diskFull: () => undefined,
       scriptFailed: (reason) => {

@@ -90,7 +90,6 @@ async function start(
       killed: () => undefined,
       failed: () => undefined,
       program: () => undefined,
-      programFails: () => undefined,
       output: (source, bytes) => void (output[source] += Buffer.from(bytes).toString()),
       diskFull: () => undefined,
       scriptFailed: (reason) => {

@@ -25,6 +25,14 @@ const layer = await layerOf([
 const config = { User: 'web', Cmd: ['/bin/busybox', 'sh', '-c', 'echo "user $(id -u)"; sleep 1000'] }
 writeFileSync(join(work, 'web.tar'), await dockerArchive({ layers: [layer], config, reference: 'web:1' }))
 await home.violin('image', 'import', join(work, 'web.tar'))
+const checked = {
+  WorkingDir: '/srv',
+  Cmd: ['/bin/busybox', 'sh', '-c', 'sleep 1; [ -n "$ILL" ] || : >up; sleep 1000'],
+  Healthcheck: { Test: ['CMD-SHELL', 'ls up'], Interval: 1e9, Retries: 6 }
+}
+await home.runViolin(['image', 'import', '-'], {
+  input: await dockerArchive({ layers: [layer], config: checked, reference: 'checked:1' })
+})
 
 const removeAfter = (t: TestContext): void => t.after(() => remove(home, 'net'))
 const sh = (script: string) => inside(home, 'net/a', 'sh', '-ec', script)
@@ -61,6 +69,17 @@ for (const driver of testedDrivers) {
       (await until('both lines', read, (text) => text.includes('two'))).trim(),
       'user 33\none\ntwo'
     )
+  })
+
+  test(`the health check of an image runs in its folder before \`run:\`, and its failure is a warning: ${driver}`, async (t) => {
+    removeAfter(t)
+    const words = `driver: ${driver}, image: "checked:1"`
+    succeeded(await apply(`${words}, run: test -e up`))
+    assert.deepEqual((await machine())?.warnings ?? [], [])
+    succeeded(await apply(`${words}, env: { ILL: "1" }`))
+    assert.deepEqual((await machine())?.warnings, [
+      'the health check of its image fails: ls: up: No such file or directory'
+    ])
   })
 
   test(`a click program that keeps failing fails the start, and later only restarts: ${driver}`, async (t) => {

@@ -6,6 +6,7 @@ import type { Duplex } from 'node:stream'
 import { closeSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { errorData, ignoring, ViolinError } from '#core/base/errors.ts'
+import type { StartCheck } from '#core/status/program.ts'
 import { firewallPath, settledPath, startedPath } from '#core/routing/config-paths.ts'
 import type { SessionCommand } from '#core/base/session.ts'
 import { outputPipe, type OutputSource } from '#core/run/machine-output.ts'
@@ -50,14 +51,7 @@ import { limitMemory } from '../control-groups.ts'
 import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { hostFolders } from '../stored-files.ts'
-import {
-  commandCheck,
-  failingStatus,
-  faultMs,
-  pausedPath,
-  programScript,
-  programScriptPath
-} from '../program-script.ts'
+import { faultMs, pausedPath, programScript, programScriptPath } from '../program-script.ts'
 import { startFolder, watchedProgram } from '../watched-program.ts'
 import { hasSeed, noteSeed } from './kept-root.ts'
 import { needsDiskWatch } from '../full-disk.ts'
@@ -346,25 +340,16 @@ class NetnsMachine extends BaseMachine implements Machine {
     const programWarnings =
       program === null ? '' : await this.#runScript(jail, 'program', programScript(entity, program))
     this.#hasProgram = program !== null
+    const healthWarnings = await this.#check(jail, 'health')
     await this.#runScript(jail, 'run', runScriptOf(entity, folder))
-    await this.#awaitProgram(jail, commandCheck(entity, program))
-    return warningsFrom([...earlyWarnings, problem, warnings, programWarnings].join('\n'))
+    await this.#check(jail, 'stability')
+    return warningsFrom([...earlyWarnings, problem, warnings, programWarnings, ...healthWarnings].join('\n'))
   }
 
-  /** Repeats its check while the program cannot start. */
-  async #awaitProgram(jail: Jail, check: string): Promise<void> {
-    for (;;) {
-      try {
-        await this.#runScript(jail, 'command', check)
-        return
-      } catch (error: unknown) {
-        if (this.#stopping || errorData(error).message !== `command ended with status ${failingStatus}`)
-          throw error
-      }
-      this.checkProgram()
-      this.#flushOutput()
-      this.#setup.events.programFails()
-    }
+  /** Waits for a check of the program, or for the end of the machine. Returns warnings. */
+  async #check(jail: Jail, check: StartCheck): Promise<readonly string[]> {
+    if (!this.#hasProgram) return []
+    return (await Promise.race([this.#setup.checkStart?.(check), jail.ended.then(() => [])])) ?? []
   }
 
   /** Unpacks the programs of a machine that moved here; null: there are none, or they must start again. */
@@ -419,7 +404,7 @@ class NetnsMachine extends BaseMachine implements Machine {
   }
 
   /** Runs a script in its own session, to which its background programs belong. Returns its output. */
-  async #runScript(jail: Jail, name: 'start' | 'program' | 'run' | 'command', text: string): Promise<string> {
+  async #runScript(jail: Jail, name: 'start' | 'program' | 'run', text: string): Promise<string> {
     if (text === '') return ''
     this.#setup.programStarts?.()
     const script = { path: `/run/violin/${name}`, mode: 0o755, data: Buffer.from(text) }

@@ -12,7 +12,7 @@ import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { type OutputSource, outputSources } from '#core/run/machine-output.ts'
 import { readerCheckMs } from '#core/run/offload.ts'
-import { parseProgramReport, type ProgramReport } from '#core/status/program.ts'
+import { parseProgramReport, type ProgramReport, type StartCheck } from '#core/status/program.ts'
 import { warningsFrom } from '../contract.ts'
 
 export interface AgentEvents {
@@ -30,8 +30,8 @@ export interface AgentEvents {
   down?(nics: readonly string[]): void
   rawReader?(isPresent: boolean): void
   program?(report: ProgramReport): void
-  /** The program keeps failing, so the start of the machine waits. */
-  programFails?(): void
+  /** The scripts wait until the call of `resume`. */
+  check?(check: StartCheck, resume: () => void): void
   output?(source: OutputSource, bytes: Uint8Array): void
   diskFull?(isFull: boolean): void
   /** The control port was closed, or the guest violated the protocol. */
@@ -206,8 +206,10 @@ export class Agent {
         const report = parseProgramReport(line.slice('program '.length))
         return report === null ? undefined : this.#events.program?.(report)
       }
-      case 'failing':
-        return this.#events.programFails?.()
+      case 'check':
+        return this.#events.check?.(first === 'health' ? 'health' : 'stability', () =>
+          this.#send('checked\n')
+        )
       case 'output':
         return this.#beginPiece(first, second)
       case 'halting':

@@ -25,7 +25,7 @@ import { keptSetup } from '../kept-setup.ts'
 import type { HostFolder } from '../stored-files.ts'
 import { threadHolderFile } from '../hold-threads.ts'
 import { launcherFile } from '../launch.ts'
-import { commandCheck, programScript } from '../program-script.ts'
+import { programScript } from '../program-script.ts'
 import { startFolder, watchedProgram } from '../watched-program.ts'
 import { leastFree, needsDiskWatch } from '../full-disk.ts'
 import { installScript } from '../install-script.ts'
@@ -90,8 +90,8 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   if (input.program !== null) scripts.push(text('violin/container', ''))
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))
   if (program !== null) scripts.push(programEntry(entity, program), imageEntry(threadHolderFile(entity)))
-  const check = startupWait(entity, program) + commandCheck(entity, program)
-  if (check !== '') scripts.push(text('violin/command', check))
+  const wait = startupWait(entity, program)
+  if (wait !== '') scripts.push(text('violin/command', wait))
   if (entity.run !== '')
     scripts.push(text('violin/run', runScriptOf(entity, startFolder(entity, input.program))))
   const texts = [

@@ -4,7 +4,6 @@ import { outputPipe } from '#core/run/machine-output.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsFolder } from '#images/layout.ts'
 import { readShellFile } from '#process/shell-file.ts'
-import { healthLines } from '../program-script.ts'
 
 /** Time for an init to stop its services, after which they are killed. */
 export const initStopMs = 20_000
@@ -32,7 +31,7 @@ const masks = [
   'udev/rules.d/80-net-setup-link.rules'
 ]
 
-/** Returns boot.sh for an image, followed by its health check. */
+/** Returns boot.sh for an image. */
 export function bootScript(program: ImageProgram): string {
   const script = withVariables(readShellFile('boot.sh', import.meta.url), {
     violin_tools: tools,
@@ -44,12 +43,5 @@ export function bootScript(program: ImageProgram): string {
     violin_exec_seconds: systemdExecMs / 1_000,
     violin_start_seconds: systemdStartMs / 1_000
   })
-  const lines = [
-    `#!${tools}/sh`,
-    `exec_init() { exec ${program.argv.map(quote).join(' ')}; }`,
-    script,
-    'id=1',
-    ...healthLines(tools, program.health)
-  ]
-  return `${lines.join('\n')}\n`
+  return `#!${tools}/sh\nexec_init() { exec ${program.argv.map(quote).join(' ')}; }\n${script}\n`
 }

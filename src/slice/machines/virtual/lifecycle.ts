@@ -1,7 +1,7 @@
 /** The phases of a virtual machine from its boot to its end, with their time-outs. Reports them to the slice. */
 import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import type { ProgramReport } from '#core/status/program.ts'
+import type { ProgramReport, StartCheck } from '#core/status/program.ts'
 import { isScriptFailure } from '#core/status/reasons.ts'
 import { type StallTimer, stallTimer } from '#process/stall.ts'
 import type { MachineSetup } from '../contract.ts'
@@ -37,6 +37,8 @@ export class Lifecycle {
   #phase: 'booting' | 'waiting' | 'up' | 'running' | 'stopping' | 'failed' = 'booting'
   #deadline: StallTimer | undefined
   #reports: Reports = { warnings: [], down: [] }
+  #isChecking = false
+  #checkWarnings: readonly string[] = []
   readonly #earlyWarnings: string[] = []
 
   constructor(setup: MachineSetup, host: LifecycleHost) {
@@ -81,7 +83,7 @@ export class Lifecycle {
       down: (nics) => this.#down(nics),
       rawReader: (isPresent) => this.#setup.rawReader?.(isPresent),
       program: (report) => this.#program(report),
-      programFails: () => this.#programFails(),
+      check: (check, resume) => void this.#check(check, resume),
       output: (source, bytes) => this.#setup.events.output(source, bytes),
       diskFull: (isFull) => this.#diskFull(isFull),
       disconnected: (reason) => this.failSoon(reason)
@@ -125,7 +127,7 @@ export class Lifecycle {
     if (this.#phase !== 'up') return
     this.#deadline?.cancel()
     this.#phase = 'running'
-    this.warn([...this.#earlyWarnings, ...warnings])
+    this.warn([...this.#earlyWarnings, ...warnings, ...this.#checkWarnings])
   }
 
   /** Reports a machine that was loaded instead of booted. */
@@ -143,10 +145,16 @@ export class Lifecycle {
     this.#setup.interfacesDown?.(nics)
   }
 
-  #programFails(): void {
-    if (this.#phase !== 'up') return
-    this.#watchScripts()
-    this.#setup.events.programFails()
+  /** The checks have their own time limits. A disk image that reboots asks again while it is `running`. */
+  async #check(check: StartCheck, resume: () => void): Promise<void> {
+    if (this.#isChecking) return
+    this.#isChecking = true
+    if (this.#phase === 'up') this.#deadline?.cancel()
+    const warnings = (await this.#setup.checkStart?.(check)) ?? []
+    this.#isChecking = false
+    if (warnings.length > 0) this.#checkWarnings = warnings
+    if (this.#phase === 'up') this.#watchScripts()
+    resume()
   }
 
   #program(program: ProgramReport): void {
