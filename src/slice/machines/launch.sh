@@ -19,7 +19,7 @@ find_program() {
 
 is_number() { case $1 in '' | *[!0-9]*) return 1 ;; esac; }
 
-# Sets $violin_login, $violin_uid, $violin_gid and $violin_home. As in Docker, a number needs no entry.
+# Sets $violin_login, $violin_uid, $violin_gid and $violin_home from the first entry of a user. As in Docker, a number needs no entry.
 find_user() {
   local name uid gid home rest
   [ ! -e /etc/passwd ] || while IFS=: read -r name rest uid gid rest home rest || [ -n "$name" ]; do
@@ -66,8 +66,9 @@ launch() {
   violin_ids=
   if [ -n "$violin_user" ]; then
     find_ids || exit 126
-    case $violin_exports in *HOME*) export HOME="$violin_home" ;; esac
     case $violin_exports in *USER*) export USER="${violin_login:-$violin_uid}" ;; esac
+    # As in runc, the number decides if several users have it.
+    case $violin_exports in *HOME*) find_user "$violin_uid" && export HOME="$violin_home" ;; esac
   fi
   find_program "$1" || { echo "${1:-\"\"}: not found" >&2 && exit 127; }
   exec_launcher "$violin_ids" "$violin_path" "$@"

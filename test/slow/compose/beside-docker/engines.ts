@@ -159,7 +159,11 @@ export async function imageArchives(): Promise<Uint8Array[]> {
     ...(await busyboxCommands()).flatMap((name): Entry[] =>
       name === 'busybox' ? [] : [[`bin/${name}`, '', { type: 'symlink', linkname: 'busybox' }]]
     ),
-    ['etc/passwd', 'root:x:0:0::/root:/bin/sh\nweb:x:1000:1001::/home/web:/bin/sh\n', text],
+    [
+      'etc/passwd',
+      'root:x:0:0::/root:/bin/sh\nweb:x:1000:1001::/home/web:/bin/sh\ntwin:x:1000:50::/twin:/bin/sh\n',
+      text
+    ],
     ['etc/group', 'root:x:0:\nweb:x:1001:\nlogs:x:1002:web\nstaff:x:50:\n', text],
     ['home/web/', '', { uid: 1000, gid: 1001 }],
     ['log/', '', { mode: 0o777 }],

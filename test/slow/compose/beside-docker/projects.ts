@@ -280,8 +280,9 @@ const processes: Record<string, Project> = {
     ids,
     '1000 1001 1001 1002 /home/web'
   ),
+  'the first user with a number gives the home': observing({ user: 'twin' }, ids, '1000 50 50 /home/web'),
   'a user with a group has no other': observing({ user: 'web:staff' }, ids, '1000 50 50 /home/web'),
-  'a number needs no account': observing({ user: '4321' }, `${ids}; wc -l </etc/passwd`, '4321 0 0 / 2'),
+  'a number needs no account': observing({ user: '4321' }, `${ids}; wc -l </etc/passwd`, '4321 0 0 / 3'),
   '`environment:` wins over the account': observing(
     { user: '4321:4321', environment: { HOME: '/tmp', USER: 'admin' } },
     'echo $HOME $USER',
