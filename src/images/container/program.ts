@@ -105,8 +105,9 @@ function environmentOf(rows: readonly string[]): Record<string, string> {
     const [name = '', ...values] = row.split('=')
     if (isPassableName(name)) env[name] = values.join('=')
   }
-  const path = env['PATH']
-  if (path !== undefined) env['PATH'] = [...new Set([...path.split(':'), ...commandFolders])].join(':')
+  const folders = env['PATH']?.split(':')
+  if (folders !== undefined)
+    env['PATH'] = [...folders, ...commandFolders.filter((folder) => !folders.includes(folder))].join(':')
   return env
 }
 

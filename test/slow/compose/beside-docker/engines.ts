@@ -144,7 +144,12 @@ export function dockerEngine(compose: readonly string[], name: string, folder: s
 const second = 1e9
 const configs = {
   plain: {},
-  web: { User: 'web', WorkingDir: '/home/web', Entrypoint: ['echo', 'entry'], Env: ['discovery.type=one'] },
+  web: {
+    User: 'web',
+    WorkingDir: '/home/web',
+    Entrypoint: ['echo', 'entry'],
+    Env: ['discovery.type=one', 'PATH=/bin:/usr/sbin:/usr/bin:/sbin:/bin']
+  },
   checked: { Healthcheck: { Test: ['CMD-SHELL', 'test -e /tmp/up'], Interval: second, Retries: 6 } },
   realtime: { StopSignal: 'SIGRTMIN+3' }
 }

@@ -350,6 +350,11 @@ const processes: Record<string, Project> = {
       await p.sees('a', 'cat /log/all /log/other', '0 /root 5:6')
     }
   },
+  'PATH keeps the duplicates of the image': observing(
+    { image: 'violin-web:test', entrypoint: [''] },
+    'echo $PATH',
+    '/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+  ),
   'a missing program fails': {
     services: { job: { command: ['absent'] }, app: afterJob },
     play: (p) => p.upFails()
