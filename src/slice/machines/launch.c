@@ -1,10 +1,11 @@
 /*
  * Runs a program with the limits, capabilities and ids of a container. Busybox can set neither groups nor a bounding set.
  *
- *     launch LIMITS CAPABILITIES IDS PATH NAME [ARGUMENT...]
+ *     launch LIMITS CAPABILITIES ADOPTS IDS PATH NAME [ARGUMENT...]
  *
- * The first three are lists of numbers, and an empty one changes nothing. LIMITS has the resource, the soft and the hard value of
- * each limit. CAPABILITIES is the mask of those that stay. IDS has the user, the group, and then all groups.
+ * The first four are lists of numbers, and an empty one changes nothing. LIMITS has the resource, the soft and the hard value of
+ * each limit. CAPABILITIES is the mask of those that stay. With ADOPTS, the program becomes the parent of its orphaned
+ * descendants. IDS has the user, the group, and then all groups.
  * `npm run native` compiles this file; the library has an entry point and needs no other.
  */
 #include "../../process/system-calls.h"
@@ -88,20 +89,22 @@ static bool set_ids(const char *list)
 __attribute__((used)) static void run(long *stack)
 {
     const char **words = (const char **)(stack + 1), **environment = words + stack[0] + 1;
-    if (stack[0] < 6)
+    if (stack[0] < 7)
         fail("launch", ": too few arguments\n", cannot_run);
-    const char *path = words[4], *name = words[5];
+    const char *path = words[5], *name = words[6];
     set_limits(words[1]);
     if (!keep_capabilities(words[2]))
         fail(name, ": its capabilities cannot be dropped\n", cannot_run);
-    if (!set_ids(words[3]))
+    if (*words[3])
+        sys(prctl, PR_SET_CHILD_SUBREAPER, 1);
+    if (!set_ids(words[4]))
         fail(name, ": the machine lacks the id of its user or of a group\n", cannot_run);
-    long error = -sys(execve, path, words + 5, environment);
+    long error = -sys(execve, path, words + 6, environment);
     /* As in a shell, a script needs no `#!`. */
     if (error == ENOEXEC) {
-        words[4] = "/bin/sh";
-        words[5] = path;
-        error = -sys(execve, words[4], words + 4, environment);
+        words[5] = "/bin/sh";
+        words[6] = path;
+        error = -sys(execve, words[5], words + 5, environment);
     }
     if (error == ENOENT)
         fail(name, ": not found\n", not_found);

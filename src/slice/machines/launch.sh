@@ -1,8 +1,8 @@
-# Functions (busybox) that run a program as a container would. launch.ts defines `exec_launcher`, which gets the ids, the path and the words.
+# Functions (busybox) that run a program as a container would. launch.ts defines `exec_launcher`, which gets the last arguments of launch.c.
 #
 # The program inherits each variable that its image exports. The prefix `violin_` and `local` keep this script from changing one.
 # shellcheck shell=dash
-: "${violin_user?}" "${violin_groups?}" "${violin_exports?}"
+: "${violin_user?}" "${violin_groups?}" "${violin_exports?}" "${violin_is_program?}"
 
 # Sets $violin_path. Without a path, busybox would prefer its own commands to those of the image.
 find_program() {
@@ -61,6 +61,9 @@ find_ids() {
   violin_ids="$violin_uid $violin_gid $violin_gid$groups"
 }
 
+# Tini warns and reaps nothing unless it adopts orphans, as the first process of a container does. An entry point can start it later.
+may_run_tini() { case ${1##*/} in tini*) ;; *) find_program tini ;; esac; }
+
 # Replaces the shell by a program. Without $violin_user, it keeps the ids of the shell.
 launch() {
   violin_ids=
@@ -70,6 +73,8 @@ launch() {
     # As in runc, the number decides if several users have it.
     case $violin_exports in *HOME*) find_user "$violin_uid" && export HOME="$violin_home" ;; esac
   fi
+  violin_adopts=
+  [ -z "$violin_is_program" ] || ! may_run_tini "$1" || violin_adopts=1
   find_program "$1" || { echo "${1:-\"\"}: not found" >&2 && exit 127; }
-  exec_launcher "$violin_ids" "$violin_path" "$@"
+  exec_launcher "$violin_adopts" "$violin_ids" "$violin_path" "$@"
 }

@@ -25,13 +25,15 @@ export interface LaunchOptions {
   /** Absent: that of the machine's program. */
   readonly user?: string | undefined
   readonly hasTerminal?: boolean
+  /** It is the watched program, and no session. */
+  readonly isProgram?: boolean
 }
 
 /** Returns the definition of the shell function `launch PROGRAM [ARGUMENT…]`. */
 export function launchFunction(
   entity: SpecEntity,
   program: ImageProgram | null,
-  { user = program?.user ?? '', hasTerminal = false }: LaunchOptions = {}
+  { user = program?.user ?? '', hasTerminal = false, isProgram = false }: LaunchOptions = {}
 ): string {
   const { service } = entity.container ?? {}
   const declared = { ...program?.env, ...entity.env }
@@ -43,6 +45,7 @@ export function launchFunction(
   const hasUsers = !isNamespace(entity) || entity.users === true
   const functions = withVariables(readShellFile('launch.sh', import.meta.url), {
     violin_user: hasUsers ? user || (isService(entity) ? '0' : '') : '',
+    violin_is_program: isProgram ? 1 : '',
     violin_groups: service?.groups?.join(' ') ?? '',
     violin_exports: undeclared(['HOME', 'USER']).join(' ')
   })

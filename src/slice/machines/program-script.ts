@@ -75,7 +75,7 @@ export function programScript(entity: SpecEntity, program: ImageProgram): string
   })
   const lines = [
     `#!${tools}/sh`,
-    launchFunction(entity, program),
+    launchFunction(entity, program, { isProgram: true }),
     isOneOff(entity)
       ? `exec_program() { exec ${tools}/sleep ${2 ** 31 - 1}; }`
       : `exec_program() { launch ${program.argv.map(quote).join(' ')}; }`,

@@ -235,8 +235,6 @@ watch_program() {
 case $1 in
   launch)
     umask 022 && exec >>"$violin_output" 2>&1 </dev/null && cd "$violin_folder" || exit
-    # Tini ends zombie processes only as the first process, or if this variable is set.
-    export TINI_SUBREAPER=
     ulimit -S -x "$(program_mark)"
     exec_program
     ;;

@@ -1,6 +1,6 @@
 /** Small projects, each with what it observes under Docker. */
 import assert from 'node:assert/strict'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Player } from './engines.ts'
 import { basename } from 'node:path'
@@ -270,7 +270,7 @@ const processes: Record<string, Project> = {
     services: { a: { command: ['sleep', '999'], hostname: 'a', environment: { A: '1' } } },
     async play(p) {
       await p.up()
-      const list = 'tr "\\0" "\\n" </proc/$(pidof sleep)/environ | grep -v TINI_SUBREAPER | sort'
+      const list = 'tr "\\0" "\\n" </proc/$(pidof sleep)/environ | sort'
       const path = 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
       await p.sees('a', list, `A=1 HOME=/root HOSTNAME=a ${path}`)
     }
@@ -355,6 +355,20 @@ const processes: Record<string, Project> = {
     'echo $PATH',
     '/bin:/usr/sbin:/usr/bin:/sbin:/bin'
   ),
+  'tini adopts orphans without a variable': {
+    services: { a: { entrypoint: ['/opt/tini'], command: [], volumes: ['log:/log', './tini:/opt/tini:ro'] } },
+    files: {
+      tini: `#!/bin/sh
+(sleep 999 & echo $! >/tmp/orphan)
+[ $(cut -d ' ' -f 4 /proc/$(cat /tmp/orphan)/stat) = $$ ] && echo adopts \${TINI_SUBREAPER-unset} >/log/all
+${idle}`
+    },
+    async play(p, folder) {
+      chmodSync(`${folder}/tini`, 0o755)
+      await p.up()
+      await p.sees('a', 'cat /log/all', 'adopts unset')
+    }
+  },
   'a missing program fails': {
     services: { job: { command: ['absent'] }, app: afterJob },
     play: (p) => p.upFails()
