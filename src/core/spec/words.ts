@@ -13,7 +13,7 @@ import { type Dns, dnsWords } from './dns/words.ts'
 import { maxSnapshotMs, minSnapshotMs, specLimits } from './limits.ts'
 import { delayWords, faultWords, maxPathRules, type PathRule } from './path-rules.ts'
 import { type Condition, conditions, type ServiceSettings, serviceWords } from './service-words.ts'
-import { isTmpfsOption, parseTmpfs } from './tmpfs.ts'
+import { isTmpfsOption, parseTmpfs, sharedMemoryPath } from './tmpfs.ts'
 import type { Words } from './word-types.ts'
 
 /** Maximum number of forwarding threads of a VIOLIN on one host: datagrams have three bits for the thread. */
@@ -401,7 +401,7 @@ export const mountPointRemedy = 'use an absolute path outside of /dev, /proc and
 
 function isTmpfs(entry: string): boolean {
   const { path, options } = parseTmpfs(entry)
-  return isMountPoint(path) && options.every(isTmpfsOption)
+  return (isMountPoint(path) || path === sharedMemoryPath) && options.every(isTmpfsOption)
 }
 
 export interface Permissions {

@@ -4,7 +4,7 @@ import { isInstalled } from '#core/files/corrections.ts'
 import { mirrorMount, mirrorMounts } from '#core/files/mirrored-volumes.ts'
 import { isNamespace } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { parseTmpfs } from '#core/spec/tmpfs.ts'
+import { tmpfsOf } from '#core/spec/tmpfs.ts'
 import { type SpecVolume, volumeData, volumesOf } from '#core/spec/volumes.ts'
 import { readShellFile } from '#process/shell-file.ts'
 import type { MachineSetup } from './contract.ts'
@@ -40,7 +40,7 @@ function isBelow(path: string, folder: string): boolean {
 /** Returns the commands that follow the installation of files. They empty {@link startMounts} of these mounts. `user` runs the program. */
 export function mountCommands(entity: SpecEntity, user: string): string[] {
   const { shared = [], volumes = [], binds = [], container = {} } = entity
-  const tmpfs = (container.tmpfs ?? []).map(parseTmpfs)
+  const tmpfs = tmpfsOf(container)
   if (shared.length + volumes.length + binds.length + tmpfs.length === 0) return []
   const all = volumesOf(entity)
   const mountOf = ({ name }: SpecVolume): string => volumeMount(all.findIndex((one) => one.name === name))

@@ -28,7 +28,7 @@ export const serviceKeys: Keys = {
     'cpus cpuset cpu_count cpu_percent cpu_period cpu_quota cpu_shares cpu_rt_period cpu_rt_runtime',
     noLimit
   ),
-  ...all('pids_limit blkio_config storage_opt cgroup_parent shm_size', noLimit),
+  ...all('pids_limit blkio_config storage_opt cgroup_parent', noLimit),
   ...all('mem_reservation mem_swappiness memswap_limit oom_kill_disable oom_score_adj', noLimit),
   domainname: { note: 'write the whole name in `hostname:`' },
   logging: { note: '`violin logs` prints the output' },

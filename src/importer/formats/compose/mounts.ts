@@ -1,6 +1,6 @@
-/** Reads `volumes:`, `tmpfs:`, `secrets:` and `configs:` of a service. */
+/** Reads `volumes:`, `tmpfs:`, `shm_size:`, `secrets:` and `configs:` of a service. */
 import { posix } from 'node:path'
-import { isTmpfsOption, parseTmpfs } from '#core/spec/tmpfs.ts'
+import { isTmpfsOption, parseTmpfs, sharedMemoryPath } from '#core/spec/tmpfs.ts'
 import { maxVolumeName } from '#core/spec/volumes.ts'
 import type { Permissions } from '#core/spec/words.ts'
 import type { Path } from '#topology/yaml/source.ts'
@@ -22,6 +22,7 @@ const kernelFolders = /^\/(?:proc|sys|dev)(?:\/|$)/
 /** A later mount replaces an earlier one at the same path. */
 export function readMounts(reader: ComposeReader, service: Path): Mount[] {
   const mounts = [
+    ...readSharedMemory(reader, [...service, 'shm_size']),
     ...reader.items([...service, 'volumes']).flatMap((item) => readVolume(reader, item) ?? []),
     ...reader.items([...service, 'tmpfs']).flatMap((item) => {
       const { path: target, options } = parseTmpfs(reader.text(item) ?? '')
@@ -32,6 +33,23 @@ export function readMounts(reader: ComposeReader, service: Path): Mount[] {
     )
   ]
   return [...new Map(mounts.map((mount) => [mount.target, mount])).values()]
+}
+
+function readSharedMemory(reader: ComposeReader, path: Path): Mount[] {
+  const bytes = readBytes(reader, path)
+  if (bytes === undefined) return []
+  const options = [`size=${Math.ceil(bytes / 1_024)}k`]
+  return [{ kind: 'tmpfs', options, target: sharedMemoryPath, isWritable: true, path }]
+}
+
+/** Returns undefined for a size that is absent, 0 or -1. */
+export function readBytes(reader: ComposeReader, path: Path): number | undefined {
+  const text = reader.text(path)
+  if (text === undefined || text === '' || text === '-1') return undefined
+  const [, number, unit = ''] = /^(\d+(?:\.\d+)?) ?([kmgt]?)i?b?$/.exec(text.toLowerCase()) ?? []
+  if (number === undefined)
+    reader.refuse(path, `${JSON.stringify(text)} is not a size`, 'write it as 512M or 2G')
+  return Number(number) * 1_024 ** ['', 'k', 'm', 'g', 't'].indexOf(unit) || undefined
 }
 
 function readVolume(reader: ComposeReader, path: Path): Mount | null {
@@ -125,15 +143,16 @@ function refuseLive(reader: ComposeReader, source: string, path: Path): null {
   return null
 }
 
-/** /run and /dev are in memory in every machine. */
+/** /run is in memory in every machine. */
 function readTmpfs(
   reader: ComposeReader,
   written: string,
   options: readonly string[],
   path: Path
 ): Mount | null {
-  if (/^\/(?:run|var\/run|dev\/shm)\/?$/.test(written)) return null
-  const target = checkTarget(reader, written, path)
+  if (/^\/(?:run|var\/run)\/?$/.test(written)) return null
+  const isSharedMemory = written.replace(/\/$/, '') === sharedMemoryPath
+  const target = isSharedMemory ? sharedMemoryPath : checkTarget(reader, written, path)
   const unknown = options.filter((option) => !isTmpfsOption(option))
   if (unknown.length > 0) reader.note(path, `the tmpfs lacks the option ${unknown.join()}`)
   if (target === null) return null

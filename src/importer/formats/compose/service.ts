@@ -8,7 +8,7 @@ import type { Path } from '#topology/yaml/source.ts'
 import { filesOfDockerfile, imagesOfDockerfile } from './dockerfile.ts'
 import { readExtension } from './extension.ts'
 import { buildKeys, deployKeys, limitKeys, reservationKeys, restartKeys, serviceKeys } from './keys.ts'
-import { readMounts } from './mounts.ts'
+import { readBytes, readMounts } from './mounts.ts'
 import { readAttachments } from './networks.ts'
 import { readPorts } from './ports.ts'
 import type { Dependency, Service } from './project.ts'
@@ -20,7 +20,7 @@ const supportedKeys = [
   ['restart', 'depends_on', 'links', 'profiles', 'deploy', 'scale', 'mem_limit'],
   ['networks', 'network_mode', 'hostname', 'container_name', 'ports'],
   settingKeys,
-  ['volumes', 'tmpfs', 'secrets', 'configs', 'read_only']
+  ['volumes', 'tmpfs', 'shm_size', 'secrets', 'configs', 'read_only']
 ].flat()
 
 const conditions: ReadonlyMap<string, Condition> = new Map([
@@ -262,12 +262,8 @@ function readMemory(reader: ComposeReader, service: Path): number | undefined {
   reader.checkKeys([...resources, 'reservations'], [], reservationKeys)
   const limit = [...resources, 'limits', 'memory']
   const path = reader.has(limit) ? limit : [...service, 'mem_limit']
-  const text = reader.text(path)
-  if (text === undefined || text === '' || text === '-1') return undefined
-  const [, number, unit = ''] = /^(\d+(?:\.\d+)?) ?([kmgt]?)i?b?$/.exec(text.toLowerCase()) ?? []
-  if (number === undefined)
-    reader.refuse(path, `${JSON.stringify(text)} is not a size`, 'write it as 512M or 2G')
-  return Math.ceil((Number(number) * 1_024 ** ['', 'k', 'm', 'g', 't'].indexOf(unit)) / 2 ** 20) || undefined
+  const bytes = readBytes(reader, path)
+  return bytes === undefined ? undefined : Math.ceil(bytes / 2 ** 20)
 }
 
 function readReplicas(reader: ComposeReader, service: Path): number {

@@ -265,6 +265,7 @@ const lives: Record<string, Project> = {
 }
 
 const ids = 'id -u; id -g; id -G; echo $HOME'
+const sharedMemory = `stat -f -c '%b %S' /dev/shm; stat -c %a /dev/shm`
 const processes: Record<string, Project> = {
   'root has only the variables of Docker': {
     services: { a: { command: ['sleep', '999'], hostname: 'a', environment: { A: '1' } } },
@@ -369,6 +370,9 @@ ${idle}`
       await p.sees('a', 'cat /log/all', 'adopts unset')
     }
   },
+  '/dev/shm has 64 MiB': observing({}, sharedMemory, '16384 4096 1777'),
+  '`shm_size:` sets the size of /dev/shm': observing({ shm_size: '1.5gb' }, sharedMemory, '393216 4096 1777'),
+  'a tmpfs replaces /dev/shm': observing({ tmpfs: '/dev/shm:size=8m' }, sharedMemory, '2048 4096 1777'),
   'a missing program fails': {
     services: { job: { command: ['absent'] }, app: afterJob },
     play: (p) => p.upFails()
