@@ -9,6 +9,9 @@ export const settingKeys: readonly string[] = [
   ['extra_hosts', 'group_add', 'cap_drop', 'cap_add', 'dns', 'dns_search', 'dns_opt']
 ].flat()
 
+/** Docker's usual address for `host-gateway`. A project that runs in Docker has no subnet with it. */
+const hostGateway = '172.17.0.1'
+
 export function readSettings(reader: ComposeReader, service: Path): Parts<ServiceSettings> {
   const at = (key: string): Path => [...service, key]
   const from = <T>(key: string, read: (path: Path) => T): Derived<T> => new Derived(at(key), read(at(key)))
@@ -107,9 +110,9 @@ function readHosts(reader: ComposeReader, path: Path): Derived<string>[] {
         .keys(path)
         .flatMap((name) => reader.items([...path, name]).map((at) => [name, reader.text(at), at] as const))
     : reader.pairs(path, /[=:]/)
-  return rows.flatMap(([name, address, at]) => {
+  return rows.map(([name, address, at]) => {
     if (address !== 'host-gateway') return new Derived(at, `${name}=${address?.replaceAll(/[[\]]/g, '')}`)
-    reader.note(at, `the name ${name} is ignored: services cannot reach their host`)
-    return []
+    reader.note(at, `the name ${name} resolves, but services cannot reach their host`)
+    return new Derived(at, `${name}=${hostGateway}`)
   })
 }

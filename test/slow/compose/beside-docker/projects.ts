@@ -373,6 +373,11 @@ ${idle}`
   '/dev/shm has 64 MiB': observing({}, sharedMemory, '16384 4096 1777'),
   '`shm_size:` sets the size of /dev/shm': observing({ shm_size: '1.5gb' }, sharedMemory, '393216 4096 1777'),
   'a tmpfs replaces /dev/shm': observing({ tmpfs: '/dev/shm:size=8m' }, sharedMemory, '2048 4096 1777'),
+  '`host-gateway` gives a name an address': observing(
+    { extra_hosts: ['host.docker.internal:host-gateway'] },
+    'grep docker.internal /etc/hosts',
+    '172.17.0.1 host.docker.internal'
+  ),
   'a missing program fails': {
     services: { job: { command: ['absent'] }, app: afterJob },
     play: (p) => p.upFails()
