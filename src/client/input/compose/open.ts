@@ -56,6 +56,7 @@ export class OpenProject {
       environment: process.env,
       variables,
       kindOf: (path) => this.#kindOf(path),
+      modeOf: (path) => ignoring(['EACCES', 'ENOENT'], () => statSync(path).mode & 0o777),
       readFile: (path) => readLocal(path).data
     })
   }

@@ -25,6 +25,8 @@ export interface Surroundings {
   readonly variables: ReadonlyMap<string, string>
   /** Also records that the file uses this path. An `empty` folder has at most files that keep it in Git. */
   readonly kindOf: (path: string) => 'missing' | 'file' | 'empty' | 'folder' | 'special'
+  /** Returns the permission bits of a file; null: they cannot be read. */
+  modeOf(path: string): number | null
   /** Throws. */
   readFile(path: string): Uint8Array
 }

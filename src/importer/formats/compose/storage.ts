@@ -148,9 +148,9 @@ export class Storage {
       else if (mount.kind === 'tmpfs')
         words.tmpfs.push(new Derived(path, [target, mount.options.join()].filter(Boolean).join(':')))
       // Compose mounts the user's own file, which the service's user can usually read.
-      const owner = mount.kind === 'file' && user !== undefined ? { owner: user } : {}
-      if (Object.keys(permissions).length > 0)
-        words.permissions[target] = new Derived(path, { ...owner, ...permissions })
+      const hasOwner = mount.kind === 'file' && user !== undefined && Object.keys(permissions).length > 0
+      const all = { ...(hasOwner && { owner: user }), ...this.#modeOf(mount), ...permissions }
+      if (Object.keys(all).length > 0) words.permissions[target] = new Derived(path, all)
     }
     // A writable part of a folder is no mount of its own.
     const isProtected = (mount: Mount): boolean =>
@@ -160,6 +160,13 @@ export class Storage {
       ...mounts.filter(isProtected).map(({ target }) => target)
     )
     return words
+  }
+
+  /** Returns the mode of a copied file, unless it is a usual one. Root owns the copy, so a private mode would lock out the service's user. */
+  #modeOf(mount: Mount): Permissions {
+    const mode = mount.kind === 'file' ? this.#reader.surroundings.modeOf(mount.source) : null
+    if (mode === null || mode === 0o644 || mode === 0o755 || (mode & 0o004) === 0) return {}
+    return { mode: mode.toString(8).padStart(4, '0') }
   }
 
   /** `docker compose config` puts the project's name before that of each volume. */

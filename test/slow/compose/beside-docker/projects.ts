@@ -378,6 +378,17 @@ ${idle}`
     'grep docker.internal /etc/hosts',
     '172.17.0.1 host.docker.internal'
   ),
+  'a single file keeps its mode': {
+    services: { a: { volumes: ['./conf:/etc/conf:ro', './tool:/tool:ro'], secrets: ['key'] } },
+    files: { conf: 'conf', tool: 'tool', key: 'key' },
+    more: { secrets: { key: { file: 'key' } } },
+    async play(p, folder) {
+      for (const [name, mode] of Object.entries({ conf: 0o664, tool: 0o775, key: 0o444 }))
+        chmodSync(`${folder}/${name}`, mode)
+      await p.up()
+      await p.sees('a', 'stat -c %a /etc/conf /tool /run/secrets/key', '664 775 444')
+    }
+  },
   'a missing program fails': {
     services: { job: { command: ['absent'] }, app: afterJob },
     play: (p) => p.upFails()
