@@ -50,10 +50,9 @@ export class Storage {
       const copies = group.reduce((sum, { service }) => sum + service.replicas, 0)
       if (name !== null && copies > 1) this.#checkHosts(name, group as [Use])
     }
-    for (const use of uses) {
-      this.#checkNesting(use)
-      this.#checkCopies(use, uses)
-    }
+    for (const use of uses) this.#checkNesting(use)
+    for (const [source, group] of Map.groupBy(uses, ({ mount }) => bindOf(mount)?.source))
+      if (source !== undefined) this.#checkCopies(source, group, uses)
   }
 
   /** Returns what a mount has in common with those of other services; null: nothing that they can write. */
@@ -94,30 +93,18 @@ export class Storage {
       )
   }
 
-  /** Reports binds that show the same files on the host, but not in the machines. */
-  #checkCopies({ service, mount }: Use, uses: readonly Use[]): void {
-    const own = bindOf(mount)
-    if (own === null) return
-    const local = this.#localOf(own.source)
-    const overlapping = uses.find(({ service: other, mount: one }) => {
-      const bind = bindOf(one)
-      if (
-        bind === null ||
-        (one.kind === 'bind' && mount.kind === 'bind') ||
-        (other === service && service.replicas === 1) ||
-        !(bind.isWritable || own.isWritable)
-      )
-        return false
-      return own.source.startsWith(`${bind.source}/`) || (mount.kind === 'file' && own.source === bind.source)
-    })
-    if (overlapping === undefined) return
-    const users =
-      overlapping.service === service
-        ? `the replicas of ${service.name}`
-        : `${service.name} and ${overlapping.service.name}`
-    const problem = `${users} have separate copies of ${local}`
-    const remedy = 'bind the same folder to share it'
+  /** Reports once that the binds of a path show the same files on the host, but not in the machines. */
+  #checkCopies(source: string, binds: readonly Use[], uses: readonly Use[]): void {
+    const split = binds.filter((use) => uses.some((other) => isSeparated(use, other)))
     // A folder without files is for data, which must not be split. The others are mostly sources and settings.
+    const { mount } = split.find((use) => use.mount.kind === 'volume') ?? split[0] ?? {}
+    if (mount === undefined) return
+    const others = uses.filter((other) => split.some((use) => isSeparated(use, other)))
+    const names = [...new Set([...split, ...others].map(({ service }) => service.name))]
+    const last = names.pop()
+    const users = names.length === 0 ? `the replicas of ${last}` : `${names.join(', ')} and ${last}`
+    const problem = `${users} have separate copies of ${this.#localOf(source)}`
+    const remedy = 'bind the same folder to share it'
     if (mount.kind === 'volume') this.#reader.refuse(mount.path, problem, remedy)
     else this.#reader.note(mount.path, `${problem}; ${remedy}`)
   }
@@ -192,6 +179,16 @@ function bindOf(mount: Mount): { readonly source: string; readonly isWritable: b
   if (mount.kind === 'volume')
     return mount.bound === undefined ? null : { source: mount.bound, isWritable: true }
   return 'source' in mount ? mount : null
+}
+
+/** Returns whether `other` binds the same files as a use, but one of the two misses what the other writes. */
+function isSeparated({ service, mount }: Use, other: Use): boolean {
+  const own = bindOf(mount)
+  const bind = bindOf(other.mount)
+  if (own === null || bind === null || !(own.isWritable || bind.isWritable)) return false
+  if (mount.kind === 'bind' && other.mount.kind === 'bind') return false
+  if (other.service === service && service.replicas === 1) return false
+  return own.source.startsWith(`${bind.source}/`) || (mount.kind === 'file' && own.source === bind.source)
 }
 
 /** Returns whether a bound folder already has the source of a mount at its target. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { cpSync, mkdirSync, mkdtempDisposableSync, readFileSync, realpathSync } from 'node:fs'
+import { chmodSync, cpSync, mkdirSync, mkdtempDisposableSync, readFileSync, realpathSync } from 'node:fs'
 import { symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -274,6 +274,22 @@ test('binds that overlap on the host are never split silently', () => {
     /b and a have separate copies of data\/sub/
   )
   assert.match(convert(text('./db', './db'), { db: '' }).notes.join(), /a and b have separate copies of db/)
+})
+
+test('one note names all services that have separate copies of a file', () => {
+  const service = `{ image: nginx, volumes: ['./db:/db'] }`
+  const { notes } = convert(`services: { a: ${service}, b: ${service}, c: ${service} }`, { db: '' })
+  assert.equal(notes.join().match(/separate copies/g).length, 1)
+  assert.match(notes.join(), /a, b and c have separate copies of db/)
+})
+
+test('a private file stays readable for the user of its service', () => {
+  const text = `services: { a: { image: nginx, volumes: ['./key:/key:ro', './conf:/conf:ro'] } }`
+  const { hosts } = convert(text, { key: '', conf: '' }, (folder) => {
+    chmodSync(join(folder, 'key'), 0o600)
+    chmodSync(join(folder, 'conf'), 0o664)
+  })
+  assert.deepEqual(hosts.a.permissions, { '/conf': { mode: '0664' } })
 })
 
 test('a service that is off gets a note', () => {
