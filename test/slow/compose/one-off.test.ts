@@ -116,7 +116,7 @@ test('a drain waits for an unfinished job, and moves nothing after its time-out'
 test('a host leaves after the end of its job', async (t) => {
   await startJob(t, 'left')
   await Promise.all([h1.violin('migrate', 'left/job', '--to', 'h2'), endJobSoon('left')])
-  await h1.violin('restart', 'left/job', '--no-wait')
+  await h1.violin('restart', 'left/job')
   await until(
     'the second run',
     () => jobOf('left'),
