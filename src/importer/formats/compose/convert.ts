@@ -217,6 +217,7 @@ class Conversion {
   #environmentOf(service: Service, machine: string): Record<string, string | Copied> {
     const env = {
       HOSTNAME: service.hostname ?? machine,
+      ...(service.hasTty && { TERM: 'xterm' }),
       ...Object.fromEntries([...service.environment].filter(([name]) => isVariableName(name))),
       ...service.extension.env?.entries
     }
