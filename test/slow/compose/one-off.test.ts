@@ -78,7 +78,8 @@ services:
   )
 }
 
-const endJobSoon = (name: string) => h1.violin('exec', `${name}/job`, '--', 'sh', '-c', 'sleep 4; touch /tmp/go')
+const endJobSoon = (name: string) =>
+  h1.violin('exec', `${name}/job`, '--', 'sh', '-c', 'sleep 4; touch /tmp/go')
 
 /** Ends the job during a command that moves it, and expects that the new host does not start it again. */
 async function assertOneRun(name: string, moving: Promise<unknown>, formerHost: unknown): Promise<void> {

@@ -84,3 +84,12 @@ test('an init that cannot start is the reason of the failure', async () => {
   const outcome = await home.runViolin(['apply', '-'], topology('command: /start, boot: init'))
   refused(outcome, /its init ended with status 127: .*\/start: not found/)
 })
+
+test('`run:` waits for the health check of an image with an init', async () => {
+  await remove(home, 's')
+  const check = { Test: ['CMD-SHELL', 'echo >>/tries; [ $(wc -l </tries) = 3 ]'] }
+  const input = await dockerArchive({ layers: [layer], config: { Cmd: ['/sbin/init'], Healthcheck: check } })
+  succeeded(await home.runViolin(['image', 'import', '-', '--as', 'system'], { input }))
+  succeeded(await home.runViolin(['apply', '-'], topology(`driver: ${vmDriver}, run: cp /tries /seen`)))
+  assert.equal(await sh('wc -l </seen'), '3')
+})
