@@ -8,6 +8,7 @@ import {
   type MachineFault,
   machineFaultId,
   type MachineFaults,
+  needsBoot,
   partsOf,
   singleFaults
 } from '#core/faults/machine-faults.ts'
@@ -125,8 +126,7 @@ async function apply(turn: Turn, fault: MachineFault): Promise<void> {
 }
 
 async function changeDisk(turn: Turn, run: MachineRun, fault: MachineFault['disk']): Promise<void> {
-  if (run.diskFault?.mode === 'failing' && fault?.mode !== 'failing') {
-    // After write errors, Linux does not use a file system again until it is mounted anew.
+  if (needsBoot(run.diskFault?.mode, fault?.mode, run.machine.outsideDisk !== undefined)) {
     await cutPower(turn, run)
     await restorePower(turn)
     return fault === undefined ? undefined : apply(turn, { action: 'disk', disk: fault })

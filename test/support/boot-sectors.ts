@@ -13,7 +13,15 @@ const filler = [
   'b91405 6681440880000000 b80043 cd13 e2f1' // 1,300 times: advance by 128 sectors, and write
 ].join('')
 
-const bootSector = (more: string): string =>
+const echo = 'b2f8 ec ee ebf1' // echo the byte, and repeat
+
+const diskRequest = [
+  'b2f8 ec 2c30 88c4 b001', // take the byte as the function of the BIOS: 2 reads, and 3 writes
+  'bb0080 b90200 ba8000 cd13', // apply it to the second sector
+  'b030 1400 88c3 baf803 b03d ee 88d8 ee ebd2' // print =0, or =1 after an error, and repeat
+].join('')
+
+const bootSector = (more: string, answer: string): string =>
   [
     '31c0 8ec0 8ed8', // xor ax,ax; mov es,ax; mov ds,ax
     'b80102 bb0080 b90200 b600 cd13', // read the second sector to 0x8000
@@ -21,13 +29,22 @@ const bootSector = (more: string): string =>
     more,
     'baf803 b023 ee 8a07 0430 ee', // print # and the count to the serial port
     'fb f4 b2fd ec a801 74f7', // halt until the port has a byte
-    'b2f8 ec ee ebf1' // echo it, and repeat
+    answer
   ].join('')
 
 /** Imports a disk that counts its boots and echoes its console. Each name gives another image. `fills`: its first boot writes 80 MiB. */
-export async function importCounter(host: LabHost, name: string, fills = false): Promise<void> {
-  const disk = Buffer.alloc((fills ? 100 : 1) * 2 ** 20)
-  disk.write(bootSector(fills ? filler : '').replaceAll(' ', ''), 'hex')
+export function importCounter(host: LabHost, name: string, fills = false): Promise<void> {
+  return importDisk(host, name, fills ? 100 : 1, bootSector(fills ? filler : '', echo))
+}
+
+/** Imports a disk that counts its boots. For a 2 on its console it reads, and for a 3 it writes. It answers =0, or =1 after an error. */
+export function importDiskUser(host: LabHost, name: string): Promise<void> {
+  return importDisk(host, name, 1, bootSector('', diskRequest))
+}
+
+async function importDisk(host: LabHost, name: string, sizeMiB: number, code: string): Promise<void> {
+  const disk = Buffer.alloc(sizeMiB * 2 ** 20)
+  disk.write(code.replaceAll(' ', ''), 'hex')
   disk.write('55aa', 510, 'hex')
   disk.write(name, 1_024)
   writeFileSync(join(host.folder, name), disk)

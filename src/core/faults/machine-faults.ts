@@ -61,6 +61,19 @@ export function partsOf({ action }: MachineFault): FaultyPart[] {
   return [action === 'crash' ? 'power' : action]
 }
 
+/**
+ * Returns whether a machine must boot again when the fault of its disk changes; undefined: it has none. After I/O errors, Linux
+ * does not use a file system again until it is mounted anew. A full disk image causes such errors, too.
+ */
+export function needsBoot(
+  former: DiskMode | undefined,
+  next: DiskMode | undefined,
+  isImage: boolean
+): boolean {
+  const hasErrors = (mode?: DiskMode): boolean => mode === 'failing' || (mode === 'full' && isImage)
+  return hasErrors(former) && !hasErrors(next)
+}
+
 interface Machine {
   readonly name: string
   readonly driver: DriverName

@@ -10,6 +10,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import type { SessionCommand } from '#core/base/session.ts'
+import type { DiskFault } from '#core/faults/machine-faults.ts'
 import type { CopyContent } from '#core/files/copies.ts'
 import type { OutputSource } from '#core/run/machine-output.ts'
 import { maxWarnings } from '#core/spec/limits.ts'
@@ -127,6 +128,12 @@ export interface Layer {
   thaw(): void | Promise<void>
 }
 
+/** A disk that gets its faults from outside of the machine. */
+export interface OutsideDisk {
+  /** Returns the function that ends the fault, and never rejects. Throws ViolinError. */
+  beginFault(fault: DiskFault): Promise<() => Promise<void>>
+}
+
 /** Stores the changed files of a machine that ends. Their sender runs `copy-tree changes`. Never rejects. */
 export type SaveChanges = (changes: Pick<Layer, 'send' | 'freeze' | 'thaw'>) => Promise<void>
 
@@ -154,6 +161,8 @@ export interface MachineEvents {
 export interface Machine {
   /** Absent: it has no files, or has not started. */
   readonly layer?: Layer | undefined
+  /** Absent: it has no disk image. */
+  readonly outsideDisk?: OutsideDisk | undefined
   /** Process id of its first process, from which criu can save all programs; null or absent: that is not possible. */
   readonly firstProcess?: number | null
   /** Its programs have moved here with their memory, so they were ready before. */

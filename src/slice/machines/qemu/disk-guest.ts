@@ -15,6 +15,8 @@ import { guestPath } from '../guest-setup.ts'
 import type { AgentEvents } from '../virtual/agent.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { Sessions } from '../virtual/sessions.ts'
+import { socketsFolder } from '../virtual/sockets.ts'
+import { FaultyDisk } from './faulty-disk.ts'
 import { GuestAgent, sessionScript } from './guest-agent.ts'
 import type { Connections, Guest, LiveState } from './guest.ts'
 import { overlayLayer } from './overlay-layer.ts'
@@ -51,6 +53,7 @@ export class DiskGuest implements Guest {
   readonly #console: SerialConsole
   readonly sessions: Sessions
   readonly layer: Layer
+  readonly outsideDisk: FaultyDisk
   /** The process of each session of QEMU's guest agent, which leads its group. */
   readonly #processes = new Map<string, Promise<unknown>>()
   /** The ids of those that have started. */
@@ -63,6 +66,12 @@ export class DiskGuest implements Guest {
     this.#parts = parts
     this.#qemuAgent = new GuestAgent(connections, setup.entity)
     this.layer = overlayLayer(parts.overlay, connections.pauses, () => this.#sync())
+    this.outsideDisk = new FaultyDisk({
+      monitor: connections.monitor,
+      pauses: connections.pauses,
+      sockets: socketsFolder(setup.folder),
+      fail: (reason) => parts.lifecycle.fail(reason)
+    })
     const saved = connections.saved?.guest
     this.#agent = new PortAgent(connections, this.#agentEvents())
     this.#hasAgent = saved?.hasAgent === true
@@ -141,6 +150,7 @@ export class DiskGuest implements Guest {
   end(reason: string): void {
     this.sessions.end(reason)
     this.#console.end(reason)
+    this.outsideDisk.release()
     this.#qemuAgent.reset(reason)
   }
 

@@ -6,6 +6,7 @@ import type { MachineSetup } from '../contract.ts'
 import { slots } from './command-line.ts'
 import { receiveOverlay } from './overlay-layer.ts'
 import { DiskGuest } from './disk-guest.ts'
+import { diskNode } from './faulty-disk.ts'
 import { type PreparedGuest, refuse } from './guest.ts'
 import { type BaseDisk, baseMount, copiedOverlay, keptOverlay, newOverlay } from './overlay.ts'
 import { savedNames } from './saving/saved-folder.ts'
@@ -26,7 +27,7 @@ export async function prepareDisk(setup: MachineSetup, base: BaseDisk): Promise<
     file: file(baseMount(base).target),
     ...(base.format === 'qcow2' ? { backing: null } : {})
   }
-  const disk = { 'node-name': 'disk', driver: 'qcow2', discard: 'unmap', file: file('/overlay'), backing }
+  const disk = { 'node-name': diskNode, driver: 'qcow2', discard: 'unmap', file: file('/overlay'), backing }
   const seedDisk = {
     'node-name': 'seed',
     driver: 'vvfat',
@@ -45,7 +46,7 @@ export async function prepareDisk(setup: MachineSetup, base: BaseDisk): Promise<
       firmware,
       // Some boot loaders restart without a display.
       ['-device', `VGA,addr=${slots.display}`],
-      ['-blockdev', JSON.stringify(disk), '-device', `${controller},drive=disk,bootindex=0`],
+      ['-blockdev', JSON.stringify(disk), '-device', `${controller},drive=${diskNode},bootindex=0`],
       seed === null ? [] : ['-blockdev', JSON.stringify(seedDisk)],
       seed === null ? [] : ['-device', `virtio-blk-pci,drive=seed,addr=${slots.files}`]
     ].flat(),

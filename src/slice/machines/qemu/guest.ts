@@ -2,7 +2,7 @@
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import type { SessionCommand } from '#core/base/session.ts'
-import type { Layer, MachineSetup } from '../contract.ts'
+import type { Layer, MachineSetup, OutsideDisk } from '../contract.ts'
 import type { HostFolder } from '../stored-files.ts'
 import type { ErofsDisk } from '../virtual/erofs/disk.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
@@ -56,6 +56,7 @@ export interface Connections {
 export interface Guest {
   readonly sessions: Sessions
   readonly layer: Layer
+  readonly outsideDisk?: OutsideDisk
   saved(): GuestState
   /** Runs a short script (`sh -e`). Throws ViolinError. */
   run(script: string): Promise<void>

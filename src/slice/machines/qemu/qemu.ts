@@ -25,6 +25,7 @@ import {
   type MachineEvents,
   maxWarningLength,
   type MachineSetup,
+  type OutsideDisk,
   type SaveChanges,
   type StartMachine
 } from '../contract.ts'
@@ -136,6 +137,10 @@ class QemuMachine extends BaseMachine implements Machine {
       run: (script) => this.#requests.run(async () => layer.run?.(script)),
       thaw: () => this.#requests.run(async () => layer.thaw())
     }
+  }
+
+  get outsideDisk(): OutsideDisk | undefined {
+    return this.#running?.guest.outsideDisk
   }
 
   session(request: SessionCommand, stream: Duplex): void {

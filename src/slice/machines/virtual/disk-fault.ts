@@ -23,7 +23,5 @@ export function diskFaultCommand(entity: SpecEntity, { mode, delayMs }: DiskFaul
     delay_ms: delayMs ?? '',
     mapper
   })
-  // A disk image has neither a mapping nor busybox.
-  const guard = `[ -e ${mapper} ] || { echo 'its image does not map its disks' >&2; exit 1; }`
-  return ['/bin/sh', '-c', `${guard}; PATH=${toolsOf(entity)} exec sh -c "$1"`, 'sh', script]
+  return ['/bin/sh', '-c', `PATH=${toolsOf(entity)} exec sh -c "$1"`, 'sh', script]
 }
