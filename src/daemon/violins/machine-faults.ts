@@ -2,7 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
 import type { Request } from '#api/methods.ts'
-import { errorData, ViolinError } from '#core/base/errors.ts'
+import { errorData, isTransient, ViolinError } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { parseJson } from '#core/base/json.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -145,7 +146,7 @@ async function sendFault(
     return readResult(stream, { signal: answerTimeout(faultTimeoutMs), ...(reply && { reply }) })
   }
   const answer = await exchange().catch((error: unknown) => {
-    if (error instanceof ViolinError && !['nobody-reachable', 'timeout'].includes(error.code)) throw error
+    if (error instanceof ViolinError && !isTransient(error)) throw error
     return null
   })
   const { data } = machineFaults.safeParse(parseJson(answer?.stdout ?? ''))

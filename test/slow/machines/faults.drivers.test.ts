@@ -236,6 +236,16 @@ test('a fault fails with the name of a host that does not answer', async (t) => 
   refused(outcome, /h2, the host of a, has not confirmed `pause`/)
 })
 
+test('a fault fails with the name of a host that is disconnected', async (t) => {
+  await up(t, 'netns', { a: { command: 'sleep 999' } })
+  lab.host('h2').disconnect()
+  // The first request finds a connection, and the later ones none.
+  const outcomes = await Array.fromAsync(['pause', 'kill', 'resume'], (action) => fault(action, 'net/a'))
+  lab.host('h2').reconnect()
+  await lab.waitUntilConverged()
+  for (const outcome of outcomes) refused(outcome, /h2, the host of a, has not confirmed/)
+})
+
 test('faults reach the daemons and the disk of an image whose shell is dash', async (t) => {
   await giveRouterImage(home.folder)
   const command = ['sh', '-c', 'busybox httpd -p 81 -h /etc; busybox httpd -f -h /etc']
