@@ -132,8 +132,12 @@ export function jails(host: LabHost): number[] {
 
 /** Kills the slices of a host with their machines. Its daemon keeps running. */
 export function killSlices(host: LabHost): void {
+  signalSlices(host, 'SIGKILL')
+}
+
+export function signalSlices(host: LabHost, signal: NodeJS.Signals): void {
   const slices = workload(host).filter((pid) => argumentsOf(pid).at(-1)?.endsWith('/slice.js') === true)
   assert.ok(slices.length > 0)
   for (const pid of slices.filter((one) => argumentsOf(one)[0]?.endsWith('node') === true))
-    process.kill(pid, 'SIGKILL')
+    process.kill(pid, signal)
 }

@@ -1,4 +1,5 @@
 /** Begins and ends the faults of single machines, by a session with the slice that runs each. */
+import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
 import type { Request } from '#api/methods.ts'
@@ -6,6 +7,7 @@ import { errorData, isTransient, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { parseJson } from '#core/base/json.ts'
+import { encodeSessionFrame, sessionFrameType } from '#core/base/session.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { expandGroups } from '#core/faults/groups.ts'
 import type { Spec } from '#core/spec/spec.ts'
@@ -46,14 +48,40 @@ export async function machineFault(
   const places = await Promise.all(
     names.map(async (entity) => ({ entity, host: await sessionHost(parts, violin, entity) }))
   )
-  const requests =
-    fault.action === 'crash'
-      ? sendTogether(parts, violin, places, fault)
-      : places.map((place) => sendFault(parts, violin, place, fault))
-  await Promise.allSettled(requests)
-  const results = await Promise.all(requests)
+  const results = await (fault.action === 'crash'
+    ? crashGroup(parts, violin, places, fault)
+    : allAnswers(places.map((place) => sendFault(parts, violin, place, fault))))
   const machines = results.map((faults, index) => ({ name: names[index] as string, faults }))
   return { faults: results[0] ?? {}, machines }
+}
+
+/** Waits for all requests. Throws the earliest error, which may have caused the others. */
+async function allAnswers(requests: readonly Promise<MachineFaults>[]): Promise<MachineFaults[]> {
+  const answers = Promise.all(requests)
+  await Promise.allSettled([answers, ...requests])
+  return answers
+}
+
+/** A host can fail after the others have got their cue. Then this restores the power that it has cut. */
+async function crashGroup(
+  parts: SessionParts,
+  violin: ViolinView,
+  places: readonly Place[],
+  fault: MachineFault
+): Promise<MachineFaults[]> {
+  const before = await parts.statuses.ofAll(new Set(places.map(({ host }) => host)), violin.id)
+  const requests = sendTogether(parts, violin, places, fault)
+  const restorePower = async (place: Place, index: number): Promise<void> => {
+    await requests[index]
+    const status = findByName(before.get(place.host)?.entities ?? [], place.entity)
+    if (status?.faults?.isCrashed !== true) await sendFault(parts, violin, place, { action: 'resume' })
+  }
+  try {
+    return await allAnswers(requests)
+  } catch (error: unknown) {
+    await Promise.allSettled(places.map(restorePower))
+    throw error
+  }
 }
 
 /** Tells the slices to begin when all of them are ready, so that the signals arrive at one instant. If one refuses, none begins. */
@@ -65,22 +93,31 @@ function sendTogether(
 ): Promise<MachineFaults>[] {
   const delayTo = ({ host }: Place): number => (parts.mesh.rttMs(host) ?? 0) / 2
   const sessions = places.map((place) => ({ place, ready: Promise.withResolvers<unknown>() }))
-  const longestDelay = Promise.all(sessions.map(({ ready }) => ready.promise)).then(() =>
-    Math.max(...places.map(delayTo))
-  )
+  // A session can also fail after its slice was ready.
+  const failure = Promise.withResolvers<never>()
+  const allReady = Promise.all(sessions.map(({ ready }) => ready.promise))
+  const longestDelay = Promise.race([allReady, failure.promise]).then(() => Math.max(...places.map(delayTo)))
   longestDelay.catch(() => undefined)
   return sessions.map(({ place, ready }) => {
-    let hasReplied = false
     const request = sendFault(parts, violin, place, fault, async () => {
-      if (hasReplied) return null
-      hasReplied = true
       ready.resolve(null)
       await sleep(Math.max(0, (await longestDelay) - delayTo(place)))
-      return '\n'
     })
-    request.then(ready.resolve, ready.reject)
+    request.then(ready.resolve, failure.reject)
     return request
   })
+}
+
+/** Returns the reply to a slice that is ready. The reply does not wait for the group, because only a reader notices the loss of a host. */
+function cueAfter(awaitGroup: () => Promise<void>, stream: Duplex): NonNullable<RunOptions['reply']> {
+  let cue: Promise<unknown> | undefined
+  return () => {
+    cue ??= awaitGroup().then(
+      () => stream.write(encodeSessionFrame(sessionFrameType.stdin, Buffer.from('\n'))),
+      () => stream.destroy()
+    )
+    return Promise.resolve(null)
+  }
 }
 
 function assertComplete({ action, offsetS, disk, forMs }: MachineFault): void {
@@ -138,12 +175,13 @@ async function sendFault(
   violin: ViolinView,
   { entity, host }: Place,
   fault: MachineFault,
-  reply?: RunOptions['reply']
+  awaitGroup?: () => Promise<void>
 ): Promise<MachineFaults> {
   const exchange = async (): Promise<ProgramResult> => {
     if (host !== own.identity.id) await peers.connect(host)
     const stream = await sessions.open(violin.id, host, { violin: violin.name, entity, fault })
-    return readResult(stream, { signal: answerTimeout(faultTimeoutMs), ...(reply && { reply }) })
+    const signal = answerTimeout(faultTimeoutMs)
+    return readResult(stream, { signal, ...(awaitGroup && { reply: cueAfter(awaitGroup, stream) }) })
   }
   const answer = await exchange().catch((error: unknown) => {
     if (error instanceof ViolinError && !isTransient(error)) throw error

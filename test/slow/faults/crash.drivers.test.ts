@@ -2,12 +2,23 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, test, type TestContext } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { writeFiles } from '../../daemon/up.ts'
 import { vmDriver } from '../../support/drivers.ts'
 import { scratchFolder } from '../../support/scratch-folder.ts'
-import { clientOf, inside, meshOf, refused, remove, show, succeeded, until } from '../../support/world.ts'
+import {
+  clientOf,
+  inside,
+  meshOf,
+  refused,
+  remove,
+  show,
+  signalSlices,
+  succeeded,
+  until
+} from '../../support/world.ts'
 
-const lab = await meshOf('h1', 'h2')
+const lab = await meshOf('h1', 'h2', 'h3')
 after(() => lab[Symbol.asyncDispose]())
 const home = lab.host('h1')
 const net = clientOf(home).violin('net')
@@ -71,6 +82,31 @@ test('no machine of a group crashes if one of them cannot', async (t) => {
   refused(await home.runViolin(['fault', 'crash', 'net/a,booting']), /booting is booting/)
   assert.deepEqual(await states(), ['running', 'booting'])
 })
+
+for (const lost of ['h1', 'h2'])
+  test(`no machine of a group crashes if the daemon of ${lost} dies before the cue`, async (t) => {
+    await up(t, { a: kept, late: { ...kept, on: 'h3' } })
+    const boots = () =>
+      Array.fromAsync(['a', 'late'], (name) => sh(name, 'cat /proc/sys/kernel/random/boot_id'))
+    const before = await boots()
+    signalSlices(lab.host('h3'), 'SIGSTOP')
+    const crash = net.crash(['late', 'a']).then(
+      () => 'crashed',
+      (error: Error) => error.message
+    )
+    // By then, `a` waits for its cue.
+    await sleep(4_000)
+    await lab.host(lost).killDaemon()
+    await sleep(1_000)
+    signalSlices(lab.host('h3'), 'SIGCONT')
+    const outcome = await crash
+    await lab.host(lost).startDaemon()
+    await lab.waitUntilConverged()
+    assert.match(outcome, lost === 'h2' ? /^h2, the host of a, has not confirmed `crash`/ : /daemon/)
+    assert.deepEqual(await boots(), before)
+    await net.crash(['late', 'a'])
+    await until('both crashes', states, (all) => all.join() === 'crashed,crashed')
+  })
 
 test('a machine that resets itself boots again at once', async (t) => {
   await up(t, { a: kept })
