@@ -19,8 +19,13 @@ after(async () => {
 })
 chmodSync(work, 0o755)
 const { violin, attempt, importImages } = await accountOn(lab.host('games'), 'games', work)
-await violin(['init', '--name', 'games'])
-await violin(['daemon', '--detach'])
+const read = (path: string) => readFileSync(join(import.meta.dirname, '../../..', path), 'utf8')
+const tutorial = read('docs/tutorials/fault-search.md')
+// The commands before the tutorial's first run must suffice on a computer without a host.
+for (const [, command = ''] of tutorial
+  .slice(0, tutorial.indexOf('$ violin run'))
+  .matchAll(/^\$ violin (.*)/gm))
+  await violin(command.split(' '))
 await importImages('redis', 'postgres')
 
 /** Returns a function that runs a scenario of an example, and returns its failed result. */
@@ -56,9 +61,8 @@ test('the search finds a lost write of Redis, and shrinks it to a kill of the pr
 })
 
 test('the tutorial of the search shows the files of the example', () => {
-  const read = (path: string) => readFileSync(join(import.meta.dirname, '../../..', path), 'utf8')
   for (const file of ['compose.yaml', 'search.yaml']) {
     const content = read(`examples/redis/${file}`).replace(/^#.*\n/, '')
-    assert.ok(read('docs/tutorials/fault-search.md').includes(`${file}\n${content}`), file)
+    assert.ok(tutorial.includes(`${file}\n${content}`), file)
   }
 })
