@@ -74,13 +74,13 @@ test('no machine of a group crashes if one of them cannot', async (t) => {
   const input = JSON.stringify({
     name: 'net',
     lans: { l: { subnet: '10.0.0.0/24' } },
-    hosts: { a: kept, booting: { ...kept, on: 'h1', run: 'sleep 999' } }
+    hosts: { a: kept, waiting: { ...kept, on: 'h1', wait: '300s' } }
   })
   t.after(() => remove(home, 'net'))
   succeeded(await home.runViolin(['up', '-', '--no-wait'], { input }))
-  await until('the first machine', states, (all) => all.join() === 'running,booting')
-  refused(await home.runViolin(['fault', 'crash', 'net/a,booting']), /booting is booting/)
-  assert.deepEqual(await states(), ['running', 'booting'])
+  await until('the first machine', states, (all) => all.join() === 'running,pending')
+  refused(await home.runViolin(['fault', 'crash', 'net/a,waiting']), /waiting is pending/)
+  assert.deepEqual(await states(), ['running', 'pending'])
 })
 
 for (const lost of ['h1', 'h2'])
