@@ -10,7 +10,7 @@
 
 #include <linux/fcntl.h>
 #include <linux/ptrace.h>
-#include <linux/time.h>
+#include <linux/time_types.h>
 #include <linux/wait.h>
 
 /* Of the sources, so that a test notices a program that was compiled from others. */
@@ -18,8 +18,6 @@ const char source_hash[] = SOURCE_HASH;
 
 /* A thread that has not stopped after these polls waits in the kernel. It stops before its next instruction. */
 enum { max_polls = 1000, poll_ns = 1000000 };
-/* This process gets no notice of its end, so it keeps the registers of the threads up to date at this interval. */
-enum { update_ns = 20000000 };
 
 struct folder_entry {
     u64 inode, offset;
@@ -75,20 +73,6 @@ static const short repeatable_calls[] = {
     __NR_write, __NR_writev, __NR_pwritev2, __NR_sendto, __NR_sendmsg, __NR_sendmmsg,
 };
 
-/* The threads in `epoll_wait` or `epoll_pwait` with a time-out. Linux does not reveal how long they have waited before the stop. */
-enum { max_waiters = 4096 };
-static struct {
-    long thread, deadline_ms;
-} waiters[max_waiters];
-static int waiter_count;
-
-static long now_ms(void)
-{
-    struct __kernel_timespec now = {0, 0};
-    sys(clock_gettime, CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 static long register_of(long thread, long offset)
 {
     long value = 0;
@@ -96,44 +80,30 @@ static long register_of(long thread, long offset)
     return value;
 }
 
+/* A repeated call would wait its whole time-out again, and so delay the timers of an event loop. After EINTR, the loop computes the rest. */
+static bool awaits_timer(long thread, long number)
+{
+    long timeout = register_of(thread, fourth_argument);
+    if (number == __NR_epoll_wait || number == __NR_epoll_pwait)
+        return (int)timeout > 0;
+    return number == __NR_epoll_pwait2 && timeout != 0;
+}
+
 /* Makes a stopped thread repeat the call that the stop has interrupted. */
 static void restart_call(long thread)
 {
-    if (register_of(thread, call_result) != -EINTR)
-        return;
     long number = register_of(thread, call_number);
+    if (register_of(thread, call_result) != -EINTR || awaits_timer(thread, number))
+        return;
     for (u64 index = 0; index < sizeof repeatable_calls / sizeof *repeatable_calls; index++)
         if (repeatable_calls[index] == number)
             sys(ptrace, PTRACE_POKEUSR, thread, call_result, restart_unless_handled);
-    int timeout_ms = register_of(thread, fourth_argument);
-    if ((number == __NR_epoll_wait || number == __NR_epoll_pwait) && timeout_ms > 0 && waiter_count < max_waiters) {
-        waiters[waiter_count].thread = thread;
-        waiters[waiter_count++].deadline_ms = now_ms() + timeout_ms;
-    }
-}
-
-/* Counts the pause against the time-outs, or the timers of an event loop would stand still. Returns whether a time-out remains. */
-static bool shorten_timeouts(void)
-{
-    bool remains = false;
-    long now = now_ms();
-    for (int index = 0; index < waiter_count; index++) {
-        long left_ms = waiters[index].deadline_ms - now;
-        sys(ptrace, PTRACE_POKEUSR, waiters[index].thread, fourth_argument, left_ms > 0 ? left_ms : 0);
-        remains |= left_ms > 0;
-    }
-    return remains;
 }
 #else
 /* On arm64, the result has replaced the first argument of the call, and Linux has decided against a restart before the stop. */
 static void restart_call(long thread)
 {
     (void)thread;
-}
-
-static bool shorten_timeouts(void)
-{
-    return false;
 }
 #endif
 
@@ -187,10 +157,8 @@ __attribute__((used)) static void run(long *stack)
     print_number(sys(getpid, 0));
     sys(close, 1);
     /* A parent learns of the end of a process only after its tracer. */
-    struct __kernel_timespec interval = {0, update_ns};
-    for (long event; (event = next_event(shorten_timeouts() ? WNOHANG : 0)) != -ECHILD;)
-        if (event == 0)
-            sys(nanosleep, &interval);
+    while (next_event(0) != -ECHILD)
+        continue;
     /* No other process may get this id, because the caller will kill it. */
     for (;;)
         sys(ppoll, 0);

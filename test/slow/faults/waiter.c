@@ -1,6 +1,6 @@
 /*
  * Waits in calls that Linux does not restart after a stop, each in a thread of its own. Appends the result of each
- * call to /tmp/results. The call `timer` repeats. SIGUSR1 interrupts the call `signalled`, and SIGUSR2 ends the others.
+ * call to /tmp/results. SIGUSR1 interrupts the call `signalled`, and SIGUSR2 ends the others.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -14,7 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { long_s = 600, timer_ms = 4000 };
+enum { long_s = 600 };
 
 static int results, poller, idle_poller, sockets[2], wakeup[2], semaphore;
 
@@ -43,17 +43,13 @@ static long wait_in(const char *call)
         return recv(sockets[0], &byte, 1, 0);
     if (!strcmp(call, "semtimedop"))
         return semtimedop(semaphore, &(struct sembuf){0, -1, 0}, 1, &limit);
-    if (!strcmp(call, "timer"))
-        return epoll_wait(idle_poller, &event, 1, timer_ms);
     sigaddset(&blocked, SIGUSR2);
     return epoll_pwait(idle_poller, &event, 1, -1, &blocked);
 }
 
 static void *run_thread(void *call)
 {
-    do
-        report(call, wait_in(call));
-    while (!strcmp(call, "timer"));
+    report(call, wait_in(call));
     return NULL;
 }
 
@@ -74,7 +70,7 @@ int main(void)
         return 1;
     epoll_ctl(poller, EPOLL_CTL_ADD, wakeup[0], &(struct epoll_event){.events = EPOLLIN});
     setsockopt(sockets[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-    char *calls[] = {"epoll_wait", "epoll_timeout", "recv", "semtimedop", "signalled", "timer"};
+    char *calls[] = {"epoll_wait", "epoll_timeout", "recv", "semtimedop", "signalled"};
     for (size_t index = 0; index < sizeof calls / sizeof *calls; index++)
         pthread_create(&(pthread_t){0}, NULL, run_thread, calls[index]);
     sigdelset(&signals, SIGUSR1);

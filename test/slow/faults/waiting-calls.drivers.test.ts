@@ -4,7 +4,6 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { fileNeeds, program } from '../../support/abilities.ts'
 import { testedDrivers } from '../../support/drivers.ts'
 import { clientOf, inside, meshOf, remove, until } from '../../support/world.ts'
@@ -17,10 +16,8 @@ const net = clientOf(home).violin('net')
 const source = join(import.meta.dirname, 'waiter.c')
 execFileSync('gcc', ['-s', '-static', '-o', join(home.folder, 'waiter'), source])
 
-/** The time-out of the call `timer`. */
-const timerMs = 4_000
 const sh = (script: string) => inside(home, 'net/a', 'sh', '-ec', script)
-const results = () => sh('grep -v "^timer 0$" /tmp/results | sort')
+const results = () => sh('sort /tmp/results')
 
 for (const driver of testedDrivers)
   test(`${driver}: a pause of a waiting program`, async (t) => {
@@ -29,22 +26,14 @@ for (const driver of testedDrivers)
     writeFileSync(path, JSON.stringify({ name: 'net', lans: { l: { subnet: '10.0.0.0/24' } }, hosts: { a } }))
     t.after(() => remove(home, 'net'))
     await home.violin('up', path)
-    await sh('until grep -q timer /tmp/results; do sleep 0.1; done')
+    await sh(`until [ "$(cat /proc/$(pidof waiter)/task/*/stat | grep -c ') S ')" = 6 ]; do sleep 0.1; done`)
 
-    await t.test('interrupts no call', async () => {
+    await t.test('interrupts only an event loop with a timer, which would otherwise be late', async () => {
       for (let round = 0; round < 3; round++) {
         await net.pause('a')
         await net.resume('a')
       }
-      assert.equal(await results(), '')
-    })
-
-    await t.test('counts against the time-out of an event loop', async () => {
-      await net.pause('a')
-      const count = await sh('wc -l </tmp/results')
-      await sleep(timerMs + 500)
-      await net.resume('a')
-      assert.equal(await sh(`sleep 1; sed -n ${Number(count) + 1}p /tmp/results`), 'timer 0')
+      assert.equal(await until('the event loop', results, Boolean), 'epoll_timeout EINTR')
     })
 
     await t.test('lets a signal interrupt a call, and the other calls return their results', async () => {
@@ -52,7 +41,7 @@ for (const driver of testedDrivers)
       await sh('kill -USR1 $(pidof waiter); kill -USR2 $(pidof waiter)')
       await net.resume('a')
       const expected = [
-        'epoll_timeout ready',
+        'epoll_timeout EINTR',
         'epoll_wait ready',
         'recv ready',
         'semtimedop 0',
