@@ -141,7 +141,8 @@ for (const account of accounts) {
     const reader = `reader: { ${idle}, volumes: ['./acme.json:/acme.json:ro'] }`
     const folder = project(account, name, `${writer}, ${reader}`, { 'acme.json': '', site: 'one' })
     await violin(['up', folder])
-    await sh(`${name}/writer`, 'printf key >>/etc/web/acme.json')
+    const append = ['sh', '-c', 'printf key >>/etc/web/acme.json']
+    await violin(['exec', '--user', 'root', `${name}/writer`, '--', ...append])
     assert.equal(read(folder, 'acme.json'), 'key')
     assert.equal(statSync(join(folder, 'acme.json')).uid, statSync(folder).uid)
     assert.equal(await sh(`${name}/reader`, '(: >/acme.json) 2>/dev/null || cat /acme.json'), 'key')
@@ -197,7 +198,7 @@ test('files keep the owners of the disk under root', async () => {
   })
   execFileSync('chown', ['-R', '1000:1001', join(folder, 'app')])
   await violin(['up', folder])
-  await sh('owners/a', `python3 -c "import os; os.setgid(1001); os.setuid(1000); open('/app/y', 'w')"`)
+  await violin(['exec', '--user', '1000:1001', 'owners/a', '--', 'touch', '/app/y'])
   assert.equal(await sh('owners/a', 'stat -c %u:%g /app/x'), '1000:1001')
   assert.equal(statSync(join(folder, 'app/y')).uid, 1000)
   await violin(['down', folder])

@@ -73,7 +73,10 @@ for (const [kind, place] of Object.entries(places)) {
     )
     const write =
       'cd /data; mkdir -m 750 out; echo new >out/new; chmod 4751 out/new; ln -s /etc/passwd out/link; mkfifo out/pipe'
-    await project.sh('web', `su web -c '${write}'; touch /data/modules/hidden`)
+    const asRoot = (script: string) =>
+      home.violin('exec', '--user', 'root', `live-${kind}/web`, '--', 'sh', '-ec', script)
+    await project.sh('web', write)
+    await asRoot('touch /data/modules/hidden')
     const modeOf = (path: string) => statSync(join(folder, path), { throwIfNoEntry: false })?.mode
     await untilEqual(
       () => [modeOf('out'), modeOf('out/new'), modeOf('out/link') !== undefined],
@@ -81,8 +84,8 @@ for (const [kind, place] of Object.entries(places)) {
     )
     assert.equal(readlinkSync(join(folder, 'out/link')), '/etc/passwd')
 
-    assert.match(await project.sh('web', 'rm /site/page 2>&1 || :'), /Read-only file system/)
-    await project.sh('web', 'mount -o remount,bind,rw /site; echo root >/site/page; touch /site/added')
+    assert.match(await asRoot('rm /site/page 2>&1 || :'), /Read-only file system/)
+    await asRoot('mount -o remount,bind,rw /site; echo root >/site/page; touch /site/added')
     assert.doesNotMatch(await project.up(text), /restart/)
     await home.violin('down', `live-${kind}`, '--yes')
     const names = ['out', 'modules', 'site'].map((path) => readdirSync(join(folder, path)).toSorted().join())
