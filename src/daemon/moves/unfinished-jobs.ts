@@ -6,6 +6,8 @@ import type { ViolinView } from '#core/records/view.ts'
 import { jobsAmong } from '#core/status/service-life.ts'
 import type { Statuses } from '../status/statuses.ts'
 
+const unfinishedStates: ReadonlySet<unknown> = new Set(['running', 'paused'])
+
 /** The machines of one VIOLIN that are about to move. */
 export interface Movers {
   readonly violin: ViolinView
@@ -30,7 +32,9 @@ export async function* untilJobsEnd(
   for await (const latest of statuses.follow(hosts, violin.id, deadline)) {
     if (latest.size < hosts.length) continue
     const reports = [...latest.values()].flatMap((status) => status?.entities ?? [])
-    const running = reports.find(({ name, program }) => program?.state === 'running' && names.includes(name))
+    const running = reports.find(
+      ({ name, program }) => names.includes(name) && unfinishedStates.has(program?.state)
+    )
     if (running === undefined) return
     if (running.name !== awaited)
       yield { kind: 'step', text: `waits until the job ${running.name} has ended` }

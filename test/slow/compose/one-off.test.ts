@@ -106,11 +106,13 @@ test('a drain waits for an unfinished job, and moves nothing after its time-out'
   const first = (await jobOf('drained'))?.host ?? assert.fail()
   const host = lab.host(first)
   t.after(() => host.violin('drain', '--off'))
+  await h1.violin('fault', 'pause', 'drained/job')
   refused(
     await host.runViolin(['drain', '--timeout', '2s']),
     /no machine has moved, because the job job still runs/
   )
   assert.doesNotMatch(await host.violin('hosts'), /draining/)
+  await h1.violin('fault', 'resume', 'drained/job')
   await assertOneRun('drained', host.violin('drain'), first)
 })
 
