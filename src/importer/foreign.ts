@@ -258,6 +258,8 @@ export interface Folder {
   readonly folders?: readonly string[]
   /** Paths missing in {@link files}, with the reason. */
   readonly skipped: readonly { readonly path: string; readonly why: string }[]
+  /** Returns whether a file is listed only as a part of a mounted folder. Absent: none is. */
+  readonly isSample?: (path: string) => boolean
   /** Rejects files that are too large together, without reading them. Throws ViolinError. Absent: they are in memory. */
   readonly checkSizes?: (paths: readonly string[]) => void
   /** Throws Error if a file cannot be read. */

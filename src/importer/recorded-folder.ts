@@ -12,7 +12,7 @@ export function recordReads(folder: Folder): RecordedFolder {
   const reads = new Map<string, LocalFile>()
   const read = (path: string): LocalFile => {
     const file = folder.read(path)
-    reads.set(path, { data: file.data, mode: file.mode })
+    if (folder.isSample?.(path) !== true) reads.set(path, { data: file.data, mode: file.mode })
     return file
   }
   return { folder: { ...folder, read }, reads }

@@ -89,11 +89,15 @@ const objectName = 'topology'
 const maxNamedPaths = 5
 
 export async function planSource(
-  { service }: Host,
+  { service, isTemporary }: Host,
   source: TopologySource,
   options: PlanOptions
 ): Promise<Plan> {
-  return service.plan(await readSource(source, options, (file, read) => readRequest(service, file, read)))
+  return service.plan(
+    await readSource(source, options, (file, read) =>
+      readRequest(service, file, { ...read, copiesLab: isTemporary })
+    )
+  )
 }
 
 /** Returns the name of the VIOLIN, and whether the daemon has created it for this request. */

@@ -2,7 +2,7 @@
 import type { Service } from '#api/contract.ts'
 import { methods } from '#api/methods.ts'
 import type { EventRow, ListRow, Plan } from '#api/results.ts'
-import { hostDir, serviceOf } from '#client/base/host.ts'
+import { type Host, hostDir, serviceOf } from '#client/base/host.ts'
 import type { Problem } from '#core/status/problems/problem.ts'
 import { type ExperimentOptions, type ExperimentResult, runScenarioFile } from '#experiment/scenario-file.ts'
 import {
@@ -40,18 +40,20 @@ export class Client implements AsyncDisposable {
   readonly api: Service
   /** Folder of the host. */
   readonly dir: string
+  readonly #host: Host
   readonly #resources = new Resources()
   /** Ids of the VIOLINs that this client created. */
   readonly #created = new Set<string>()
 
-  constructor(api: Service, dir: string) {
+  constructor(api: Service, dir: string, isTemporary: boolean = false) {
     this.api = checkedApi(api)
     this.dir = dir
+    this.#host = { service: this.api, dir, isTemporary }
   }
 
   /** Creates or changes a VIOLIN, and waits until it runs. One that fails to start remains, for its logs. */
   async apply(source: TopologySource, options: ApplyOptions = {}): Promise<Violin> {
-    const { name, isCreated } = await applySource({ service: this.api, dir: this.dir }, source, options)
+    const { name, isCreated } = await applySource(this.#host, source, options)
     const { id } = await this.api.show({ name, here: true })
     if (isCreated) this.#created.add(id)
     return this.#violin(name, id)
@@ -59,7 +61,7 @@ export class Client implements AsyncDisposable {
 
   /** Returns what `apply` would change. */
   plan(source: TopologySource, options: PlanOptions = {}): Promise<Plan> {
-    return planSource({ service: this.api, dir: this.dir }, source, options)
+    return planSource(this.#host, source, options)
   }
 
   /** Runs an experiment, as `violin run`. It prints its steps on standard error. A failed step is in the result. */
@@ -69,13 +71,7 @@ export class Client implements AsyncDisposable {
   ): Promise<ExperimentResult> {
     const { variables, driver } = options
     const settings = { variables: variablesOf(variables), ...(driver === undefined ? {} : { driver }) }
-    return runScenarioFile(
-      { service: this.api, dir: this.dir },
-      scenario,
-      settings,
-      options,
-      outsideRule(options)
-    )
+    return runScenarioFile(this.#host, scenario, settings, options, outsideRule(options))
   }
 
   /** Returns an existing VIOLIN, by name, id or name@owner. */

@@ -64,7 +64,7 @@ class TemporaryClient extends Client {
   readonly #host: AsyncDisposable
 
   constructor(api: Service, dir: string, host: AsyncDisposable) {
-    super(api, dir)
+    super(api, dir, true)
     this.#host = host
   }
 

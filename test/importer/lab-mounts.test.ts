@@ -19,11 +19,16 @@ const files = {
   'tools/start.sh': '#!/bin/bash\n'
 }
 
-function choose(nodes: object) {
+function choose(nodes: object, mounted: readonly string[] = []) {
   const text = JSON.stringify({ name: 'lab', topology: { defaults: { kind: 'linux' }, nodes } })
   const lab = readContainerlab(text, 'lab.clab.yml', folderOf(files), new Notes())
   const notes = new Notes()
-  const sources = chooseSources(lab, new Map(), () => null, notes)
+  const sources = chooseSources(
+    lab,
+    new Map(),
+    { problemOf: () => null, isMounted: (source) => mounted.includes(source) },
+    notes
+  )
   return { lab, sources: [...sources], notes: notes.all.map(({ text }) => text) }
 }
 
@@ -48,8 +53,13 @@ test('keys and hidden folders are not mounted, and neither is a folder around th
   )
 })
 
+test('a read-only folder is not mounted around another bind', () => {
+  assert.deepEqual(choose({ a: { binds: ['tools:/tools:ro', 'data:/tools/data'] } }).sources, [])
+})
+
 test('the line ends of Windows are converted by a mirror, or named', () => {
   assert.deepEqual(choose({ a: { binds: ['dos:/dos:ro'] } }).sources, [])
+  assert.deepEqual(choose({ a: { binds: ['dos:/dos:ro'] } }, ['dos']).sources, ['dos'])
   const { sources, notes } = choose({ a: { binds: ['dos:/dos'] } })
   assert.deepEqual(sources, ['dos'])
   assert.deepEqual(notes, ['dos/start.sh keeps the line ends of Windows; save it with those of Unix'])

@@ -10,6 +10,8 @@ export interface Host {
   readonly dir: string
   /** The daemon of that folder; its methods throw `not-running` if none runs. */
   readonly service: Service
+  /** It is the host of a test, which must change no file of a lab. */
+  readonly isTemporary?: boolean
 }
 
 /** Returns the absolute folder of a host; absent or empty: that of this user's host. */

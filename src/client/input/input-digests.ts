@@ -7,13 +7,18 @@ import type { WriteOptions, WrittenTopology } from '#importer/output/write.ts'
 import type { MachineInput } from '#topology/input.ts'
 import { commit, version } from '../base/version.ts'
 
-export function digestsOf(inputs: ReadonlyMap<string, MachineInput>): TopologyInputs {
+/**
+ * `samples`: the files of a lab's mounted folders. Machines write these, so they are no input. Like another release, they can
+ * change how the same input is read.
+ */
+export function digestsOf(inputs: ReadonlyMap<string, MachineInput>, samples?: unknown): TopologyInputs {
   const machines = Array.from(inputs, ([name, { own, common }]) => ({
     name,
     own: digestOf(own),
     common: digestOf(common)
   }))
-  return { reader: `${version} ${commit}`, machines }
+  const reader = [version, commit, ...(samples === undefined ? [] : [digestOf(samples)])].join(' ')
+  return { reader, machines }
 }
 
 /** Returns the input of each machine of a converted lab. `folder`: that of the lab. */

@@ -44,6 +44,7 @@ export function readFolder(
   const contents = new Map(mounted.flatMap((path) => [...readSample(real, path)]))
   files.push(...new Set([...(kinds.get('file') ?? []), ...contents.keys()]))
   folders.push(...new Set(mounted).difference(new Set(folders)))
+  const samples = new Set(contents.keys()).difference(new Set(sampled))
   let bytes = 0
   const read = (path: string): LocalFile => {
     const known = contents.get(path)
@@ -65,7 +66,7 @@ export function readFolder(
       maxFilesBytes,
       (what, remedy) => new ViolinError('topology-invalid', `${root}: ${what}`, remedy)
     )
-  return { files, folders, skipped, checkSizes, read }
+  return { files, folders, skipped, isSample: (path) => samples.has(path), checkSizes, read }
 }
 
 /** Lists the files below `root` by their paths relative to `folder`, which is inside it. */
@@ -84,11 +85,12 @@ export function readAround(
   const from = realpathSync.native(folder)
   const top = realpathSync.native(root)
   const fromTop = (path: string): string => relative(top, join(from, path))
-  const { files, folders, skipped, checkSizes, read } = readFolder(top, used, sampled.map(fromTop))
+  const { files, folders, skipped, isSample, checkSizes, read } = readFolder(top, used, sampled.map(fromTop))
   return {
     files: files.map((path) => relative(from, join(top, path))).toSorted(),
     folders: folders.map((path) => relative(from, join(top, path))),
     skipped: skipped.map(({ path, why }) => ({ path: relative(from, join(top, path)), why })),
+    isSample: (path) => isSample(fromTop(path)),
     checkSizes: (paths) => checkSizes(paths.map(fromTop)),
     read: (path) => read(fromTop(path))
   }

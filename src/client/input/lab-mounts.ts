@@ -56,7 +56,9 @@ export async function chooseMounts(
     const index = folders.indexOf(join(folder, source))
     return index < 0 ? 'its path is not valid' : (problems[index] ?? null)
   }
-  const sources = chooseSources(lab, missingImages, problemOf, notes)
+  const mounted = entities.flatMap(({ binds = [] }) => binds.map((bind) => bind.folder))
+  const isMounted = (source: string): boolean => mounted.includes(join(folder, source))
+  const sources = chooseSources(lab, missingImages, { problemOf, isMounted }, notes)
   return sources.size === 0 ? undefined : { host: self.id, folder, sources }
 }
 

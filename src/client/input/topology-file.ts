@@ -13,7 +13,7 @@ import { chooseConversion } from '#importer/choose-conversion.ts'
 import { type DeclaredFile, type FileAccess, type FilesListener, readerOf } from '#topology/files.ts'
 import { type ForeignLab, Notes } from '#importer/foreign.ts'
 import { readName } from '#importer/formats/compose/compose.ts'
-import { boundSourcesOf, type LabMounts } from '#importer/formats/lab-mounts.ts'
+import { boundSourcesOf, type LabMounts, mountedFilesOf } from '#importer/formats/lab-mounts.ts'
 import { imagesOf, type MissingImages } from '#importer/container.ts'
 import { appliedFilesFolder, takesChanges } from '#core/files/lab-paths.ts'
 import {
@@ -106,6 +106,8 @@ export interface ReadOptions extends Pick<ParseOptions, 'keep'>, ImageSuppliers,
   readonly onLab?: (places: ExecPlaces, lab: ForeignLab) => void
   /** Adapts a lab to its running VIOLIN, whose shared folders follow the lab's folder; absent: they are only copies. */
   readonly followLab?: (next: Topology, lab: ForeignLab) => Promise<Topology>
+  /** The machines of a lab get private copies of its folders, whatever `followLab` and `mountLab` say. */
+  readonly copiesLab?: boolean | undefined
   /** Returns the folders that the `netns` machines of a lab mount; absent: none. */
   readonly mountLab?: (lab: MountedLab, notes: Notes) => Promise<LabMounts | undefined>
   /** With it, nodes get tools if these fit, unless more machines restart then. */
@@ -137,7 +139,7 @@ export async function readTopology(
       ? openText(file)
       : file === '-'
         ? openInput(await readInput())
-        : openTopology(file ?? defaultSource(), labRoot, driver === 'netns' && options.mountLab !== undefined)
+        : openTopology(file ?? defaultSource(), labRoot, mayMount(options))
   if (!('compose' in opened)) assertNoComposeOptions(options)
   const confirmOutside =
     typeof file === 'object' ? exceptOwnPaths(file, options.confirmOutside) : options.confirmOutside
@@ -164,6 +166,10 @@ export async function readTopology(
     ...(name === undefined ? {} : { name }),
     ...(hasInputs && { inputs: digestsOf(inputs) })
   }
+}
+
+function mayMount({ driver, mountLab, copiesLab }: ReadOptions): boolean {
+  return driver === 'netns' && mountLab !== undefined && copiesLab !== true
 }
 
 function assertNoComposeOptions({ choice, internet }: ComposeOptions): void {
@@ -227,12 +233,13 @@ async function convertLab(
   await opened.used.permit(violin, options.confirmOutside)
   const missingImages = await getImages(imagesOf(opened.lab))
   const { lab, source, notes, folder, mounts } = await withLabMounts(opened, violin, missingImages, options)
+  const labFolder = options.copiesLab === true ? undefined : folder
   const plain: WriteOptions = {
     filesFolder: appliedFilesFolder,
     ...(name === undefined ? {} : { name }),
     missingImages,
     mounts,
-    isInSync: followLab !== undefined && folder !== undefined,
+    isInSync: followLab !== undefined && labFolder !== undefined,
     ...(driver === undefined ? {} : { driver })
   }
   const withTools = { ...plain, givesTools: (countRestarts ?? chooseTools) !== undefined }
@@ -242,13 +249,14 @@ async function convertLab(
   else if (lab.certificates !== undefined && followLab === undefined)
     notes.add(lab.certificates.place, 'settings', 'only `violin up` and `violin import` issue certificates')
   reportNotes(notes)
+  const samples = mounts && mountedFilesOf(lab, mounts)
   const complete = async (written: WrittenTopology, used: WriteOptions): Promise<Topology> => {
     const files = readerOf(written.files, 'not a file of the lab')
     const topology = {
       ...(await parse({ text: written.yaml, file: `${source} as a topology`, ...files })),
-      ...(folder === undefined ? {} : { labFolder: folder }),
+      ...(labFolder === undefined ? {} : { labFolder }),
       ...(mounts && { grantsBinds: true as const }),
-      ...(options.hasInputs && { inputs: digestsOf(labInputsOf(lab, folder, written, used)) })
+      ...(options.hasInputs && { inputs: digestsOf(labInputsOf(lab, folder, written, used), samples) })
     }
     return (await followLab?.(topology, lab)) ?? topology
   }

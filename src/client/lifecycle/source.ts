@@ -105,6 +105,7 @@ export async function prepareApply(
   let imported: { readonly places: ExecPlaces; readonly lab: ForeignLab } | undefined
   const request = await readRequest(host.service, source, {
     ...imageSources(host, pull, json),
+    copiesLab: host.isTemporary,
     prepareImages: async (builds, others) => {
       await buildImages(host, builds, json)
       await importLocalImages(host, others)

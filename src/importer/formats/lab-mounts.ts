@@ -8,7 +8,7 @@ import { isEntityPath } from '#core/spec/stored-files.ts'
 import { isMountPoint, maxVolumes } from '#core/spec/words.ts'
 import { systemFolders } from '#topology/files.ts'
 import { imageReference, type MissingImages } from '../container.ts'
-import type { ForeignLab, ForeignNode, Notes, Place } from '../foreign.ts'
+import type { ForeignFile, ForeignLab, ForeignNode, Notes, Place } from '../foreign.ts'
 import { frrSourcesOf } from '../services/frr.ts'
 import { bindsOf, withOwnBinds } from './shared-folders.ts'
 
@@ -35,17 +35,28 @@ export function boundSourcesOf({ nodes }: ForeignLab): string[] {
   return [...new Set(nodes.flatMap(usesOf).map(({ source }) => source))].filter(takesChanges)
 }
 
-/** Returns the sources that can be mounted, and adds a note for each other one. `problemOf` has the objections of the host. */
+/** What the host says about a source. */
+export interface MountHost {
+  /** Returns why it cannot be mounted; null: it can. */
+  readonly problemOf: (source: string) => string | null
+  /** Returns whether running machines mount it. */
+  readonly isMounted: (source: string) => boolean
+}
+
+/** Returns the sources that can be mounted, and adds a note for each other one. */
 export function chooseSources(
   { nodes }: ForeignLab,
   missingImages: MissingImages,
-  problemOf: (source: string) => string | null,
+  { problemOf, isMounted }: MountHost,
   notes: Notes
 ): Set<string> {
   const uses = nodes.flatMap(usesOf)
   const problems = new Map<FolderUse, string>()
   for (const use of uses) {
-    const problem = obstacleOf(use, missingImages) ?? problemOf(use.source)
+    const problem =
+      obstacleOf(use, missingImages) ??
+      (isMounted(use.source) ? null : conversionOf(use)) ??
+      problemOf(use.source)
     if (problem !== null) problems.set(use, problem)
   }
   // The loop also visits the entries that it adds.
@@ -62,12 +73,17 @@ export function chooseSources(
   return new Set(mounted.map(({ source }) => source))
 }
 
+export function mountedFilesOf({ nodes }: ForeignLab, { sources }: LabMounts): unknown {
+  const uses = new Map(nodes.flatMap(usesOf).map((use) => [use.source, use]))
+  return [...sources].map((source) => uses.get(source)?.files.map(({ path, data }) => [path, data]))
+}
+
 export function withMounts(node: ForeignNode, { sources }: LabMounts): ForeignNode {
   const mounts = usesOf(node).flatMap(({ path, source, isReadOnly }) =>
     sources.has(source) ? { path, source, isReadOnly } : []
   )
   if (mounts.length === 0) return node
-  const isHidden = ({ path, bind }: ForeignNode['files'][number]): boolean =>
+  const isHidden = ({ path, bind }: ForeignFile): boolean =>
     bind === undefined && node.shared?.some((folder) => path.startsWith(`${folder.path}/`)) === true
   const shared = node.shared?.filter(({ source }) => !sources.has(source)) ?? []
   return { ...node, mounts, shared, files: node.files.filter((file) => !isHidden(file)) }
@@ -106,6 +122,13 @@ function obstacleOf(use: FolderUse, missingImages: MissingImages): string | null
     return `VIOLIN has files of its own in ${path}`
   if (path.endsWith('/.ssh')) return `sshd checks the owner of ${path}`
   if (bindsOf(node).length > maxVolumes) return `${node.name} binds more than ${maxVolumes} folders`
+  // The mount point of the inner bind may not exist.
+  const isInner = (file: ForeignFile): boolean => file.bind?.path !== path && file.path.startsWith(`${path}/`)
+  return use.isReadOnly && node.files.some(isInner) ? `another bind lies in the read-only ${path}` : null
+}
+
+/** Returns why a folder needs a mirror that converts line ends; null: it needs none. */
+function conversionOf(use: FolderUse): string | null {
   const file = windowsFileOf(use)
   return file !== null && hasConvertingMirror(use) ? `${file} needs Unix line ends` : null
 }

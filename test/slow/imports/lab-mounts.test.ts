@@ -14,6 +14,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { temporaryHost } from '#library/index.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { writeFiles } from '../../daemon/up.ts'
 import { fileNeeds, forBuilds } from '../../support/abilities.ts'
@@ -122,6 +123,37 @@ test('a mounted folder can outgrow the limits of a lab', async () => {
   assert.equal(await sh('large/a', 'ls /own; cat /etc/note; echo " $WORD"'), '/own\nnote word')
   refused(await attempt(['up', folder, '--pull', 'never']), /more than 10000 files/)
   await violin(['down', folder])
+})
+
+test('what nodes write to a mount restarts none of them, and an edit of the lab does', async () => {
+  const nodes = { a: { binds: ['data:/data'] }, b: { binds: ['data:/data:ro'] } }
+  const folder = labOf('root', 'steady', { ...containerlab('steady', nodes), 'data/first': '' })
+  await violin(['up', folder, ...flags])
+  await sh('steady/a', String.raw`touch /own; printf '#!/bin/sh\r\necho $CLAB_INTFS\r\n' >/data/fetched.sh`)
+  for (const round of ['first', 'second'])
+    assert.match((await violin(['up', folder, ...flags])).stderr, /nothing to change/, round)
+  await sh('steady/b', '! touch /data/first')
+  rmSync(join(folder, 'data/fetched.sh'))
+  writeFiles(folder, containerlab('steady', { ...nodes, a: { ...nodes.a, env: { WORD: 'new' } } }))
+  await violin(['up', folder, ...flags])
+  assert.equal(await sh('steady/a', 'test ! -e /own; echo $WORD'), 'new')
+  await violin(['down', folder])
+})
+
+test("a temporary host changes no file in the lab's folder", async () => {
+  const nodes = { a: { binds: ['data:/data'], exec: ['cp /data/first /data/second'] } }
+  const folder = labOf('root', 'tested', { ...containerlab('tested', nodes), 'data/first': '' })
+  {
+    await using host = await temporaryHost()
+    const lab = await host.apply(folder, { driver: 'netns', pull: 'never' })
+    assert.equal((await lab.exec('a', ['ls', '/data'])).stdout, 'first\nsecond\n')
+    await lab.delete()
+  }
+  assert.deepEqual(readdirSync(folder, { recursive: true, encoding: 'utf8' }).toSorted(), [
+    'data',
+    'data/first',
+    'lab.clab.yml'
+  ])
 })
 
 test('a folder with the line ends of Windows is mirrored and converted, as is one that it overlaps', async () => {
