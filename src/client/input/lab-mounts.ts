@@ -1,4 +1,5 @@
 /** Asks the daemon which bound folders of a lab its `netns` machines can mount. */
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
@@ -66,7 +67,8 @@ export async function chooseMounts(
 export function createMounted({ folder, sources }: LabMounts): void {
   for (const source of sources)
     try {
-      new LocalFolder(folder, source).create()
+      // A machine may have closed an existing folder to its user.
+      if (!existsSync(join(folder, source))) new LocalFolder(folder, source).create()
     } catch (error: unknown) {
       const what = `${join(folder, source)} cannot be created: ${reasonOf(error)}`
       throw new ViolinError('refused', what, 'create that folder', { cause: error })

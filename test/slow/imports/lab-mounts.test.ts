@@ -86,6 +86,9 @@ for (const account of accounts) {
     assert.equal(await sh(`${name}/a`, 'ls /own; cat /data/key'), '/own\nedit')
     await violin(['restart', `${name}/a`])
     assert.equal(await sh(`${name}/a`, 'test ! -e /own; cat /data/out'), 'result')
+    // As a database does.
+    await sh(`${name}/a`, 'chown 999 /data; chmod 700 /data')
+    assert.match((await violin(['up', folder, ...flags])).stderr, /nothing to change/)
     assert.match((await violin(['save', name, folder])).stdout, /nothing changed/)
     await violin(['down', folder])
     assert.ok(!existsSync(join(folder, '.violin-replaced')))
