@@ -2,6 +2,7 @@
  * The parts of a simulated world, as they see one another. Faults, invariants and measurements use the same view. Each part
  * is a class `Virtual…` in a file of its own, and imports only the parts that it creates.
  */
+import type { MemberMessage } from '#core/members/message.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { Chain } from '#core/admission/chain.ts'
 import type { Token } from '#core/admission/token.ts'
@@ -317,6 +318,8 @@ export interface Slice {
   peerRefused(peer: Host): void
   handoff(index: number, to: HostKey | null): void
   readonly trunkRest: TrunkRest
+  /** Lets the probes of the trunk to a peer follow a frame. */
+  noteFrame(peer: Host): void
   /** Applies its decisions to the trunks, if that is due. */
   updateRest(): void
   /** Updates the participants of all vLANs, after a revocation. */
@@ -372,7 +375,10 @@ export interface Lan {
   forge(frame: Frame): void
   receiveDirectly(from: Host, frame: Frame): void
   receiveShortcutMessage(from: Host, message: ShortcutMessage): void
-  trunkChanged(peer: Host): void
+  receiveMemberMessage(from: Host, message: MemberMessage): void
+  trunkChanged(peer: Host, isFresh: boolean): void
+  /** Handles that the trunk to a peer answers again, or no longer. */
+  answersChanged(peer: Host, isOverdue: boolean): void
   /** Switches a frame that arrived under a tag. `up`: this host gave out the tag. */
   receiveFrame(from: Host, up: boolean, frame: Frame, path: readonly number[]): void
   /** Passes an input to the election, and carries out its effects. */
@@ -385,6 +391,10 @@ export interface Trunk {
   readonly hosts: readonly [Host, Host]
   other(host: Host): Host
   isUp(host: Host): boolean
+  /** Whether the path of a host has answered its last probe. */
+  isAnswering(host: Host): boolean
+  /** Probes the path of a host unless it has delivered something within `silenceMs`. */
+  check(host: Host, silenceMs: number): void
   /** As a host has measured it; null: it has no path. */
   roundTripMs(host: Host): number | null
   /** Whether a host sends without a relay. */

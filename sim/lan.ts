@@ -5,13 +5,15 @@
 import { Election } from '#core/election/election.ts'
 import { type ElectionMessage, decodeMessage, encodeMessage } from '#core/election/message.ts'
 import type { MacOwner, MacOwners, Port, SupersededPort } from '#core/election/ports.ts'
-import { BusyReports } from '#core/election/rest.ts'
+import { BusyReports } from '#core/election/busy-reports.ts'
 import type { ElectionEffect, ElectionInput, ForwardingRole, SwitchView } from '#core/election/types.ts'
 import { type HostKey, type Mac, type ViolinId, unreachable } from '#core/base/ids.ts'
 import { formatMac, isGroup, macHigh, parseMac } from '#frame/ethernet.ts'
 import { DropCounters } from '#frame/drops.ts'
 import { Fabric } from '#frame/fabric.ts'
 import type { ShortcutMessage } from '#core/shortcuts/message.ts'
+import type { MemberMessage } from '#core/members/message.ts'
+import { hasMemberShortcuts, memberMac, VirtualMembers } from './members.ts'
 import { VirtualCachedFlows } from './cached-flows.ts'
 import { VirtualShortcuts } from './shortcuts.ts'
 import type { Frame } from './events.ts'
@@ -54,6 +56,7 @@ export class VirtualLan implements Lan {
   readonly #replication: Replication
   /** Null: the scenario has no flows. */
   readonly #shortcuts: VirtualShortcuts | null
+  readonly #private: VirtualMembers | null
   readonly #cachedFlows: VirtualCachedFlows | null
   #isSwitch = false
   #tickAt = Infinity
@@ -83,9 +86,16 @@ export class VirtualLan implements Lan {
     this.#shortcuts =
       world.scenario.flows === undefined ? null : new VirtualShortcuts(world, host, slice, this)
     this.#cachedFlows = this.#shortcuts && new VirtualCachedFlows(world, host, this)
-    if (this.#shortcuts !== null)
-      this.fabric.shortcuts.onDetour = (mac) =>
-        this.#shortcuts?.run((one, now) => one.noteDetour(mac as Mac, now))
+    this.#private = hasMemberShortcuts(world, host) ? new VirtualMembers(world, host, slice, index) : null
+    this.fabric.members = this.#private?.table ?? null
+    if (this.#shortcuts !== null) this.fabric.shortcuts.onDetour = (mac) => this.#noteDetour(mac as Mac)
+  }
+
+  #noteDetour(mac: Mac): void {
+    const owner = this.plan.hosts.find((hostIndex) => memberMac(hostIndex) === mac)
+    const key = owner === undefined ? null : this.#world.host(owner).key
+    if (key !== null && this.#private?.members.shortcuts.needsGrant(key, this.#slice.now) === false) return
+    this.#shortcuts?.run((one, now) => one.noteDetour(mac, now))
   }
 
   start(): void {
@@ -140,6 +150,8 @@ export class VirtualLan implements Lan {
     const eligible = keysOf(plan.candidates)
     const members = keysOf(plan.hosts)
     this.#shortcuts?.run((one) => one.setMembers(new Set([...eligible, ...members])))
+    const ports = plan.hosts.map((one) => ({ mac: memberMac(one), host: world.host(one).key }))
+    this.#private?.members.configure(new Set([...eligible, ...members]), ports, this.#slice.now)
     this.handle({
       kind: 'configure',
       eligible,
@@ -185,6 +197,10 @@ export class VirtualLan implements Lan {
   forge(frame: Frame): void {
     for (const [peer, tag] of this.#shortcuts?.sendTags ?? [])
       this.#slice.sendFrame(peer, tag, frame, [this.#host.index])
+    for (const peer of this.plan.hosts) {
+      const tag = this.#private?.table.shortcuts.sendTagOf(peer) ?? null
+      if (tag !== null) this.#slice.sendFrame(this.#world.host(peer), tag, frame, [this.#host.index])
+    }
   }
 
   receiveDirectly(from: Host, frame: Frame): void {
@@ -198,8 +214,18 @@ export class VirtualLan implements Lan {
     this.#shortcuts?.run((one, now) => one.receive(from.key, message, now))
   }
 
-  trunkChanged(peer: Host): void {
+  receiveMemberMessage(from: Host, message: MemberMessage): void {
+    this.#private?.members.receive(from.key, message, this.#slice.now)
+  }
+
+  trunkChanged(peer: Host, isFresh: boolean): void {
     this.#shortcuts?.run((one, now) => one.trunkChanged(peer.key, now))
+    this.#private?.members.trunkChanged(peer.key, isFresh, this.#slice.now)
+  }
+
+  answersChanged(peer: Host, isOverdue: boolean): void {
+    this.#private?.members.shortcuts.trunkChanged(peer.key, false, this.#slice.now)
+    if (isOverdue && this.view.active === peer.key) this.handle({ kind: 'busy' })
   }
 
   #deliverFlow(frame: Frame, port: number, isDirect: boolean): void {
@@ -220,7 +246,7 @@ export class VirtualLan implements Lan {
   }
 
   #switchFrame(count: number, frame: Frame, path: readonly number[], isDirect: boolean = false): void {
-    const { targets, targetTags, toSites } = this.fabric
+    const { targets, targetTags, toSites, isBetweenMembers } = this.fabric
     for (let i = 0; i < count; i++) {
       const hostIndex = targets[i] as number
       if (hostIndex < 0)
@@ -232,11 +258,10 @@ export class VirtualLan implements Lan {
       }
     }
     if (toSites) this.#replication.send(frame, path)
-    if (this.#world.scenario.pauses === undefined) return
-    const target = count === 1 && !isGroup(macHigh(frame.bytes, 0)) ? (targets[0] as number) : null
-    if (target !== null && target < 0)
-      this.#slice.trunkRest.noteFrame(this.#world.host(~target).key, this.#slice.now)
-    const isOwn = path.length === 1 || (target !== null && target >= 0)
+    if (this.#world.scenario.pauses === undefined || isBetweenMembers) return
+    const trunk = this.fabric.onlyTrunk(count)
+    if (trunk >= 0) this.#slice.noteFrame(this.#world.host(trunk))
+    const isOwn = path.length === 1 || (count === 1 && trunk < 0 && !isGroup(macHigh(frame.bytes, 0)))
     if (this.#busyReports.isDue(isOwn, this.#slice.now)) this.handle({ kind: 'busy' })
     this.#slice.updateRest()
   }

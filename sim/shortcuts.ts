@@ -3,6 +3,7 @@ import { decodeShortcutMessage, encodeShortcutMessage } from '#core/shortcuts/me
 import { Shortcuts } from '#core/shortcuts/shortcuts.ts'
 import type { HostKey, Instant } from '#core/base/ids.ts'
 import type { Host, Lan, Slice, World } from './contract.ts'
+import { acceptingTags } from './accepting-tags.ts'
 
 export class VirtualShortcuts {
   /** The tags under which this host sends directly, by peer. */
@@ -18,20 +19,9 @@ export class VirtualShortcuts {
     this.#host = host
     this.#slice = slice
     const trunkTo = (key: HostKey) => world.trunk(host, world.hostByKey(key))
-    const tagsOf = (key: HostKey) => slice.tagsOf(world.hostByKey(key))
     this.#shortcuts = new Shortcuts({
       self: host.key,
-      tags: {
-        allocate: (peer) => {
-          const tag = tagsOf(peer).allocate(host.index, index)
-          tagsOf(peer).accept(tag, index)
-          return tag
-        },
-        release: (peer, tag) => {
-          tagsOf(peer).retire(tag, index)
-          tagsOf(peer).release(tag, world.clock.now)
-        }
-      },
+      tags: acceptingTags(world, host, slice, index),
       send: (to, message) =>
         trunkTo(to)?.send(host, message.kind, () => {
           const decoded =

@@ -59,7 +59,7 @@ export class VirtualSlice implements Slice {
   trunkChanged(peer: Host, up: boolean, fresh: boolean): void {
     this.#world.emit({ kind: 'trunk', host: this.#host.index, peer: peer.index, up })
     this.#host.entityRunner?.trunkChanged(peer.id, up)
-    for (const lan of this.lans.values()) lan.trunkChanged(peer)
+    for (const lan of this.lans.values()) lan.trunkChanged(peer, fresh)
     const rttMs = this.#world.network.rttMs(this.#host.index, peer.index)
     this.#notifyLans(peer, { kind: 'trunk', peer: peer.key, up, rttMs: up ? rttMs : null, fresh })
   }
@@ -81,9 +81,16 @@ export class VirtualSlice implements Slice {
     this.lans.get(index)?.handle({ kind: 'handoff', to })
   }
 
+  noteFrame(peer: Host): void {
+    const trunk = this.#world.trunk(this.#host, peer)
+    const silenceMs = this.trunkRest.noteFrame(peer.key, trunk?.isAnswering(this.#host) === true, this.now)
+    trunk?.check(this.#host, silenceMs)
+    this.updateRest()
+  }
+
   /** The forwarder looks at the end of its turn, after all messages of a datagram. */
   updateRest(): void {
-    if (this.#isRestPending || !this.trunkRest.isDue(this.now)) return
+    if (this.#isRestPending || this.now < this.trunkRest.deadline) return
     this.#isRestPending = true
     this.#world.clock.after(1e-6, () => {
       this.#isRestPending = false
@@ -93,6 +100,8 @@ export class VirtualSlice implements Slice {
         this.now
       )
       for (const trunk of this.#world.trunksOf(this.#host)) trunk.restChanged(this.#host)
+      const waitMs = this.trunkRest.deadline - this.now
+      if (waitMs < Infinity) this.#world.clock.after(waitMs + 1, () => this.updateRest())
     })
   }
 
@@ -143,7 +152,7 @@ export class VirtualSlice implements Slice {
     const accepted = tags.accepted.get(tag)
     const lan = accepted === undefined ? undefined : this.lans.get(accepted.lan)
     if (accepted === undefined || lan === undefined) return
-    if (lan.fabric.shortcuts.receives(from.index, tag)) return lan.receiveDirectly(from, frame)
+    if (lan.fabric.isShortcut(from.index, tag)) return lan.receiveDirectly(from, frame)
     const up = tags.isOwn(tag)
     this.#world.emit({
       kind: 'frame-received',

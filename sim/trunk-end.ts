@@ -1,6 +1,6 @@
 /** One host's end of a trunk. The production code probes its paths, and chooses one of them. */
 import { probeBytes } from '#frame/trunk/control.ts'
-import { isIndirect, relayIp } from '#frame/paths/path-candidate.ts'
+import { isAnswering, isIndirect, relayIp } from '#frame/paths/path-candidate.ts'
 import { keepAliveMs, restingKeepAliveMs, UnderlayPaths } from '#frame/paths/underlay-paths.ts'
 import type { Host, World } from './contract.ts'
 
@@ -31,6 +31,8 @@ export class TrunkEnd {
   readonly paths: UnderlayPaths
   /** Time since which the end has a path; Infinity: it has none. */
   upSince: number = Infinity
+  isAnswering = false
+  #isOverdue = false
   readonly #world: World
   readonly #wire: Wire
   readonly #incarnation: number
@@ -97,11 +99,15 @@ export class TrunkEnd {
     this.#report()
   }
 
-  noteSource({ ip, port }: Address): void {
+  noteSource({ ip, port }: Address, isData: boolean): void {
     const { current } = this.paths
-    if (current?.ip === ip && current.port === port && !isIndirect(current)) return
-    this.paths.noteSource(ip, port, this.host.slice.now)
-    this.#schedule()
+    const isKnown = current?.ip === ip && current.port === port && !isIndirect(current)
+    if (isData || !isKnown) this.paths.noteSource(ip, port, this.host.slice.now, isData)
+    if (!isKnown) this.#schedule()
+  }
+
+  check(silenceMs: number): void {
+    if (this.paths.check(silenceMs, this.host.slice.now)) this.#schedule()
   }
 
   /** Probes again after a pause. The probes that were left out would have had any phase. */
@@ -148,7 +154,15 @@ export class TrunkEnd {
   #report(): void {
     const { host, peer } = this
     const up = this.paths.current !== null
-    if (up === this.isUp) return
+    const { isAnswering: wasAnswering } = this
+    const wasOverdue = this.#isOverdue
+    this.isAnswering = isAnswering(this.paths.current)
+    this.#isOverdue = this.paths.isCheckOverdue
+    if (up === this.isUp) {
+      if (this.isAnswering === wasAnswering && this.#isOverdue === wasOverdue) return
+      for (const lan of host.slice.lans.values()) lan.answersChanged(peer, this.#isOverdue)
+      return
+    }
     this.upSince = up ? this.#world.clock.now : Infinity
     for (const trunk of up ? this.#world.trunksOf(host) : [])
       if (trunk.other(host) !== peer) trunk.offerRelay(host, peer)

@@ -67,6 +67,14 @@ export class VirtualTrunk implements Trunk, Wire {
     return this.#endOf(host)?.isUp === true
   }
 
+  isAnswering(host: Host): boolean {
+    return this.#endOf(host)?.isAnswering === true
+  }
+
+  check(host: Host, silenceMs: number): void {
+    this.#endOf(host)?.check(silenceMs)
+  }
+
   roundTripMs(host: Host): number | null {
     return this.#endOf(host)?.paths.current?.rttMs ?? null
   }
@@ -162,7 +170,7 @@ export class VirtualTrunk implements Trunk, Wire {
     const open = (): void => {
       if (this.#session !== session || !receiver.isAlive) return
       const source = sourceThrough(relay)
-      receiver.noteSource(source)
+      receiver.noteSource(source, what.endsWith('frame'))
       arrive(receiver, source)
     }
     if (relay === null) return this.#sendDirectly(from, what, open)
@@ -181,7 +189,7 @@ export class VirtualTrunk implements Trunk, Wire {
   /** Without loss, the probes of a working direct path change nothing. Leaving them out keeps large worlds fast. */
   isSettled(end: TrunkEnd): boolean {
     if (!end.isUp) return !this.#hasSession()
-    if (this.#world.meter !== null) return false
+    if (this.#world.meter !== null || end.paths.isChecking) return false
     // Late answers after a stall make a host seem far, until further probes correct its round trip.
     if ((end.paths.current?.rttMs ?? 0) > nearRttMs) return false
     const isCalm = end.isDirect && end.paths.current?.missed === 0 && Number.isNaN(end.paths.current.sentMs)

@@ -1,12 +1,13 @@
 import type { HostKey, Mac } from '#core/base/ids.ts'
 import { echoTimeoutMs, leaseMs, lingerMs } from '#core/shortcuts/types.ts'
 import { maxWeatherStallMs } from '../inject-fault.ts'
+import { hasMemberShortcuts, memberMac } from '../members.ts'
 import type { Invariant } from './invariant.ts'
 
 /** The longest life of a grant, with the delays of its message and of samples. Stalls stop a host's clock. */
 const allowedMs = leaseMs + lingerMs + echoTimeoutMs + 4 * maxWeatherStallMs
 
-/** A frame on a shortcut has a source and a destination that a vSwitch has just assigned to these two hosts. */
+/** A frame on a shortcut has a source and a destination that a vSwitch has just assigned to these two hosts, or the records. */
 export const granted: Invariant = {
   name: 'granted',
   why: 'no vSwitch sees these frames: a forged source or a superseded port would go unnoticed',
@@ -48,6 +49,7 @@ export const granted: Invariant = {
         ] as const
         const resumedAt = Math.max(...ends.map(([host]) => host.threads.worker.resumedAt))
         for (const [host, mac] of ends) {
+          if (hasMemberShortcuts(world, host) && mac === memberMac(host.index)) continue
           const at = confirmedAt.get(`${lan} ${host.key} ${mac}`)
           if (at === undefined || sentAt - Math.max(at, resumedAt) > allowedMs)
             world.violate(

@@ -13,6 +13,7 @@ import { createEntrances, type Entrances } from './entrances.ts'
 import { portRanges } from './local/ports.ts'
 import type { DepartureCallbacks } from './moves/create.ts'
 import { Reachability } from './nat/reachability.ts'
+import { MulticastGroups } from './networks/multicast-groups.ts'
 import type { OpenHost } from './open-host.ts'
 import { HolderConnections } from './peers/holder-connections.ts'
 import type { Basics } from './peers/host-parts.ts'
@@ -48,6 +49,7 @@ export function connectParts(
     else if (event.kind === 'adopted') reconciler.adoptLate(event.violin, event.status)
     else if (event.kind === 'silence') reconciler.violins.setSilence(event.violin, event.evidence)
     else if (event.event.kind === 'trunk-wanted') trunks.want(event.violin, event.event.peer)
+    else if (event.event.kind === 'groups-changed') groups.update(event.violin)
     else if (event.event.kind === 'datagram')
       trunks.streams.receive(event.violin, event.event.peer, event.event.datagram)
     else {
@@ -59,6 +61,8 @@ export function connectParts(
   })
   cleanup.adopt(slices, (one) => one.close())
   cleanup.defer(() => doors.close())
+  const groups = new MulticastGroups({ self: identity.id, records, slices, doors, log })
+  cleanup.defer(() => groups.close())
   const pathRates = cleanup.adopt(new PathRates(slices, () => records.isQuiet), (one) => one.close())
   const peers = cleanup.adopt(new Peers({ host, records, store, mesh, eventLog, log }), (one) => one.close())
   const basics: Basics = { dir, host, records, store, mesh, peers, slices, settings, eventLog, log }

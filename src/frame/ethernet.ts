@@ -34,6 +34,11 @@ export function macAt(view: DataView, at: number): number {
   return view.getUint16(at) * 2 ** 32 + view.getUint32(at + 2)
 }
 
+/** As {@link macAt}, for a memory without a view. */
+export function macKey(memory: Uint8Array, at: number): number {
+  return macHigh(memory, at) * 2 ** 32 + macLow(memory, at)
+}
+
 /** Returns whether the group bit is set, as in broadcast, multicast and reserved addresses (01:80:c2:…). */
 export function isGroup(high: number): boolean {
   return (high & 0x0100) !== 0

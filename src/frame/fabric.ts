@@ -9,8 +9,9 @@
  * A wire has no vSwitch, and reads no address: each frame goes to the other end.
  */
 import { type DropCounters, type DropIndex, dropReason } from './drops.ts'
-import { isGroup, macHigh, macLow } from './ethernet.ts'
+import { isGroup, macHigh, macKey, macLow } from './ethernet.ts'
 import { MacTable, unknownLocation } from './mac-table.ts'
+import { groupOf, type MemberTable, noGroup } from './member-table.ts'
 import { ShortcutTable } from './shortcut-table.ts'
 
 /** A trunk and the tag under which it carries the vLAN. */
@@ -26,12 +27,16 @@ export class Fabric {
   targetTags: Uint16Array = new Uint16Array(1)
   /** Whether the frame of the last decision also goes to the distant sites ({@link setDistant}). */
   toSites = false
+  /** Whether the frame of the last decision goes from member to member, and needs no vSwitch. */
+  isBetweenMembers = false
   /** Whether all destinations count as unknown, so that every frame is flooded. Sources are still checked. */
   isHub = false
   isWire = false
   /** The trunk to the other end of a wire; null: no other host has it. */
   farEnd: TrunkTag | null = null
   readonly shortcuts: ShortcutTable = new ShortcutTable()
+  /** Null: the vLAN is not that of a private network. */
+  members: MemberTable | null = null
 
   readonly #drops: DropCounters
   readonly #macs: MacTable
@@ -47,6 +52,10 @@ export class Fabric {
   /** Trunk to the vSwitch that serves the local ports; -1 if this host is the vSwitch or if no vSwitch exists. */
   #uplink = -1
   #uplinkTag = 0
+  /** The group of the frame of the last decision. */
+  #group = noGroup
+  /** Whether this host has flooded that frame to its downlinks. */
+  #isFlooded = false
 
   constructor(drops: DropCounters, entries?: number) {
     this.#drops = drops
@@ -120,7 +129,7 @@ export class Fabric {
 
   /** Sets {@link targets} for the frame at `at` from a local port; returns their number. */
   fromPort(memory: Uint8Array, at: number, port: number, nowMs: number): number {
-    this.toSites = false
+    this.#beginDecision(memory, at)
     if (this.isWire) return this.#toOtherEnd(port)
     const sourceHigh = macHigh(memory, at + 6)
     const isLearned = isGroup(sourceHigh) || this.#macs.learn(sourceHigh, macLow(memory, at + 6), port, nowMs)
@@ -133,7 +142,7 @@ export class Fabric {
    * frame already, and it goes to local ports only.
    */
   fromTrunk(memory: Uint8Array, at: number, trunk: number, nowMs: number, up: boolean): number {
-    this.toSites = false
+    this.#beginDecision(memory, at)
     const sourceHigh = macHigh(memory, at + 6)
     // A vSwitch learns from the frames of its edges, not from those of another vSwitch.
     if (!isGroup(sourceHigh) && (up || !this.#switches)) {
@@ -151,13 +160,25 @@ export class Fabric {
     return count > 0 || isGroup(high) ? count : this.#drop(dropReason['no-receiver'])
   }
 
-  /** As {@link fromTrunk}, for a frame that has the tag of a shortcut. It goes to one local port, or is dropped. */
+  /** Returns whether a frame with this tag came on a shortcut. */
+  isShortcut(trunk: number, tag: number): boolean {
+    return this.shortcuts.receives(trunk, tag) || this.members?.shortcuts.receives(trunk, tag) === true
+  }
+
+  /**
+   * As {@link fromTrunk}, for a frame that has the tag of a shortcut. The records or a grant must give its source MAC to
+   * the peer. It goes to one local port, or to all if a member has sent it to a group.
+   */
   fromShortcut(memory: Uint8Array, at: number, trunk: number, nowMs: number): number {
-    this.toSites = false
-    const route = this.shortcuts.find(macHigh(memory, at + 6), macLow(memory, at + 6))
-    if (route?.trunk !== trunk) return this.#drop(dropReason['forged-source'])
+    this.#beginDecision(memory, at)
+    const sourceHigh = macHigh(memory, at + 6)
+    const sourceLow = macLow(memory, at + 6)
+    this.isBetweenMembers = this.members?.shortcuts.find(sourceHigh, sourceLow)?.trunk === trunk
+    if (this.isBetweenMembers && this.#group !== noGroup) return this.#toPorts(-1)
+    const granted = this.shortcuts.find(sourceHigh, sourceLow)
     // Only the receiver of a one-way flow knows when its own grant is overdue.
-    route.isUsed = true
+    if (granted?.trunk === trunk) granted.isUsed = true
+    else if (!this.isBetweenMembers) return this.#drop(dropReason['forged-source'])
     const high = macHigh(memory, at)
     const low = macLow(memory, at)
     const port = this.#macs.isStatic(high, low) ? this.#macs.find(high, low, nowMs) : -1
@@ -168,6 +189,43 @@ export class Fabric {
   fromFarEnd(trunk: number): number {
     if (this.#ports.length === 0) return this.#drop(dropReason['no-receiver'])
     return trunk === this.farEnd?.trunk ? this.#toPorts(-1) : this.#drop(dropReason['forged-source'])
+  }
+
+  /** Returns the only trunk among the `count` targets of the last decision; -1: there is none, or a vSwitch floods the frame. */
+  onlyTrunk(count: number): number {
+    const last = count === 0 ? 0 : (this.targets[count - 1] as number)
+    return last < 0 && !this.#isFlooded ? ~last : -1
+  }
+
+  /** Returns whether a flood of the frame of the last decision includes a trunk. */
+  floodsTo(trunk: number): boolean {
+    return this.#group === noGroup || this.members?.groups.get(trunk)?.has(this.#group) !== false
+  }
+
+  #beginDecision(memory: Uint8Array, at: number): void {
+    this.toSites = this.isBetweenMembers = this.#isFlooded = false
+    this.#group = this.members === null ? noGroup : groupOf(memory, at)
+  }
+
+  /** Sends the frame of a local member to another member; returns the number of targets, or null if it needs another way. */
+  #toMember({ shortcuts, events }: MemberTable, memory: Uint8Array, at: number): number | null {
+    const route = shortcuts.find(macHigh(memory, at), macLow(memory, at))
+    if (route === undefined) return null
+    events.frameTo(route.trunk)
+    return route.sendTag === null ? null : this.#put(0, ~route.trunk, route.sendTag)
+  }
+
+  /** The same for a group. The vSwitch would serve all listeners, so it must serve none or all. */
+  #toListeners({ shortcuts, listeners, events }: MemberTable, source: number): number | null {
+    events.frameToGroup(this.#group)
+    const trunks = listeners.get(this.#group)
+    if (trunks === undefined) return null
+    for (const trunk of trunks) events.frameTo(trunk)
+    if (trunks.some((trunk) => shortcuts.sendTagOf(trunk) === null)) return null
+    this.#reserveTargets(trunks.length)
+    let count = this.#toPorts(source)
+    for (const trunk of trunks) count = this.#put(count, ~trunk, shortcuts.sendTagOf(trunk) as number)
+    return count
   }
 
   #toOtherEnd(port: number): number {
@@ -199,11 +257,20 @@ export class Fabric {
       isGroup(high) || this.isHub ? unknownLocation : this.#macs.find(high, macLow(memory, at), nowMs)
     if (index === source) return this.#drop(dropReason['no-receiver'])
     if (index >= 0) return this.#put(0, index, 0)
+    const { members } = this
+    if (members?.ownMacs.has(macKey(memory, at + 6)) === true) {
+      const direct =
+        this.#group === noGroup ? this.#toMember(members, memory, at) : this.#toListeners(members, source)
+      this.isBetweenMembers = direct !== null
+      if (direct !== null) return direct
+    }
     if (this.shortcuts.onDetour !== null && !isGroup(high) && this.#toShortcut(memory, at, nowMs)) return 1
     if (this.#switches && this.#uplink < 0) {
       const count =
         index === unknownLocation ? this.#flood(source, isGroup(high)) : this.#toTrunk(~index, source)
-      return count > 0 || this.toSites ? count : this.#drop(dropReason['no-receiver'])
+      return count > 0 || this.toSites || this.#group !== noGroup
+        ? count
+        : this.#drop(dropReason['no-receiver'])
     }
     const count = index === unknownLocation ? this.#toPorts(source) : 0
     if (this.#uplink >= 0) return this.#put(count, ~this.#uplink, this.#uplinkTag)
@@ -222,11 +289,13 @@ export class Fabric {
 
   #flood(source: number, group: boolean): number {
     let count = this.#toPorts(source)
+    this.#isFlooded = true
     this.toSites = group && this.#distant.size > 0
     for (let i = 0; i < this.#downlinks.length; i++) {
       const index = ~(this.#downlinks[i] as number)
       const isReplicated = this.toSites && this.#distant.has(~index)
-      if (index !== source && !isReplicated) count = this.#put(count, index, this.#downlinkTags[i] as number)
+      if (index !== source && !isReplicated && this.floodsTo(~index))
+        count = this.#put(count, index, this.#downlinkTags[i] as number)
     }
     return count
   }
@@ -269,8 +338,8 @@ export class Fabric {
     this.#reserveTargets()
   }
 
-  #reserveTargets(): void {
-    const needed = this.#ports.length + this.#downlinks.length + 1
+  #reserveTargets(trunks: number = this.#downlinks.length + 1): void {
+    const needed = this.#ports.length + trunks
     if (needed <= this.targets.length) return
     this.targets = new Int32Array(2 * needed)
     this.targetTags = new Uint16Array(2 * needed)

@@ -51,6 +51,11 @@ export class ShortcutTable {
     return this.#byMac.size === 0 ? undefined : this.#byMac.get(keyOf(high, low))
   }
 
+  /** Returns the tag under which frames go directly to the peer of a trunk; null: they pass the vSwitch. */
+  sendTagOf(trunk: number): number | null {
+    return this.#byTrunk.get(trunk)?.sendTag ?? null
+  }
+
   /** Handles a frame to the vSwitch whose destination no shortcut has. */
   noteDetour(high: number, low: number, nowMs: number): void {
     if (nowMs >= this.#detoursEndMs) {

@@ -133,7 +133,11 @@ export interface SliceSpec {
       readonly hosts: readonly HostId[]
       /** Highest valid claim. Higher claims belong to an unknown generation and are ignored. Absent: no limit. */
       readonly maxClaim?: number
+      /** Present for a member or a device that has only one host. */
+      readonly addresses?: readonly string[]
     }[]
+    /** It is the vLAN of a private network, whose members need no vSwitch for unicast frames (core/members). */
+    readonly isPrivate?: true
     /** Absent: all frames pass. */
     readonly access?: LanAccess
     /** Its ports must know the port that sent each frame. */
@@ -234,6 +238,8 @@ export interface SliceMethods {
   sendDatagram: [{ readonly peer: HostId; readonly datagram: Uint8Array }, Record<string, never>]
   /** Asks for shortcuts to these hosts, as frames to them would. */
   tryShortcuts: [{ readonly peers: readonly HostId[] }, Record<string, never>]
+  /** Sets the MACs of the multicast groups that this host gets in a private network; null: all. Release 0.6.0 lacks this request. */
+  setGroups: [{ readonly groups: readonly number[] | null }, Record<string, never>]
   /** Sends frames from a local port to another one until a reply arrives, or `peer` refuses them. */
   ping: [PingRoute & { readonly timeoutMs: number; readonly peer?: HostId }, PingOutcome]
   /** Hands the vSwitch of `lan` over to `to`, or to the next candidate. Replies when the new term is active. */

@@ -188,6 +188,7 @@ const methods: ReadonlySet<string> = new Set<Method>([
   'thaw',
   'sendDatagram',
   'tryShortcuts',
+  'setGroups',
   'ping',
   'handoff',
   'tapReady',

@@ -33,7 +33,7 @@ import {
 import type { SliceCounters, SliceStatus, SwitchStatus, TrunkStatus } from './status.ts'
 import { SharedFolders } from './machines/shared-folders.ts'
 import { Entities } from './entities.ts'
-import type { LanReport } from './forwarder/base/contract.ts'
+import type { LanReport, MemberPort } from './forwarder/base/contract.ts'
 import type { StartMachine } from './machines/contract.ts'
 import { type LanSpec, ForwarderClient } from './forwarder-client/client.ts'
 import type { ForwarderStatus } from './forwarder-client/merged-status.ts'
@@ -179,6 +179,7 @@ export class Slice {
           if (peer !== undefined) this.#trunks.use(peer)
         },
         datagram: (key, datagram) => this.#receiveDatagram(key, datagram),
+        groupsChanged: () => this.#control.emit({ kind: 'groups-changed' }),
         peersChanged: () => this.#schedulePeersUpdate(),
         port: (port, up, reason) => this.#entities.handlePortState(port, up, reason),
         carrier: (port, up) => this.#entities.handleCarrier(port, up),
@@ -277,6 +278,10 @@ export class Slice {
         this.#forwarder.tryShortcuts(peers.map((peer) => this.#keyOf(peer)))
         return none
       },
+      setGroups: ({ groups }) => {
+        this.#forwarder.setOwnGroups(groups)
+        return none
+      },
       ping: (request) => this.#ping(request),
       handoff: ({ lan, to }) => this.#handoff(lan, to),
       tapReady: ({ entity, nic }) => {
@@ -344,6 +349,7 @@ export class Slice {
       members: Array.from(members, (host) => this.#keyOf(host)),
       ...(lan.ports === undefined ? {} : { owners: this.#owners(lan.ports) }),
       ...(lan.access === undefined ? {} : { access: this.#access(lan.access) }),
+      ...(lan.isPrivate === true && { memberPorts: this.#memberPorts(lan.ports ?? []) }),
       ...(lan.wire === undefined ? {} : { wire: this.#wireEnds(lan.wire) }),
       usesFec: lan.reliability === 'fec',
       hasShortcuts: lan.switching === undefined,
@@ -362,6 +368,18 @@ export class Slice {
       macOf(hash, violin, entity, nic),
       { hosts: hosts.map((host) => this.#keyOf(host)), maxClaim: maxClaim ?? Infinity }
     ])
+  }
+
+  /** A member can search for a name with the MAC of another port. As under access rules, the earlier port keeps the MAC. */
+  #memberPorts(ports: NonNullable<SliceSpec['lans'][number]['ports']>): MemberPort[] {
+    const { violin } = this.#parts.start
+    const byMac = Map.groupBy(ports, ({ entity, nic }) => macOf(hash, violin, entity, nic))
+    return [...byMac].flatMap(([mac, [port]]) => {
+      const { hosts: [host] = [], addresses } = port ?? {}
+      return host === undefined || addresses === undefined
+        ? []
+        : [{ mac, host: this.#keyOf(host), addresses }]
+    })
   }
 
   #wireEnds(ends: readonly WireEnd[]): NonNullable<LanSpec['wire']> {
@@ -512,7 +530,8 @@ export class Slice {
     this.#hasDaemon = connected
     this.#parts.daemonConnected(connected)
     this.#entities.setDaemonConnected(connected)
-    if (!connected) return
+    // Only a daemon can read which groups the kernel joins.
+    if (!connected) return this.#forwarder.setOwnGroups(null)
     this.#tapRequests.resend()
     this.#trunks.retryNow()
   }

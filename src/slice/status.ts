@@ -293,6 +293,8 @@ export const sliceEvent = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('former-root'), entity: word, problem: text.exactOptional() }),
   // The slice needs a new session with a peer.
   z.object({ kind: z.literal('trunk-wanted'), peer: hostId }),
+  // The kernel of this host has reported a multicast group in a private network.
+  z.object({ kind: z.literal('groups-changed') }),
   // A datagram from the daemon of a peer.
   z.object({
     kind: z.literal('datagram'),

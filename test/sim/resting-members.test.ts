@@ -27,6 +27,8 @@ interface Plan {
   readonly fault?: Fault
   readonly network?: NetworkPlan
   readonly mayRest?: boolean
+  /** Whether unicast frames go from member to member. Hosts 4, 9 and so on then stand for release 0.6.0. */
+  readonly hasShortcuts?: boolean
 }
 
 /** Two hosts exchange frames, and one of them floods as ARP does. */
@@ -54,7 +56,7 @@ function startFlow(world: World, id: number, { from, to, everyMs, sinceMs = 0 }:
   world.clock.at(settleMs + sinceMs, send)
 }
 
-function play({ hosts, flows, fault, network = localNetwork, mayRest = true }: Plan) {
+function play({ hosts, flows, fault, network = localNetwork, mayRest = true, hasShortcuts }: Plan) {
   const result = {
     /** Of each host, between `restedMs` and `faultMs`. */
     messages: [] as number[],
@@ -68,7 +70,8 @@ function play({ hosts, flows, fault, network = localNetwork, mayRest = true }: P
   const steps = fault === undefined ? [] : [{ atMs: faultMs, fault }]
   const pauses = mayRest ? { pauses: { afterMs: 1, forMs: 1e7 } } : {}
   const restMs = fault === undefined ? faultMs + 1 : 10_000
-  const plan = { records: false, traffic: null, network, steps, restMs, ...pauses }
+  const shortcuts = hasShortcuts === true ? { flows: { everyMs: 1e7 } } : {}
+  const plan = { records: false, traffic: null, network, steps, restMs, ...pauses, ...shortcuts }
   const onWorld = (world: World): void => {
     for (const [id, flow] of flows.entries()) startFlow(world, id, flow)
     world.clock.at(
@@ -175,6 +178,54 @@ for (const hosts of [6, 20]) {
     assert.deepEqual(play({ hosts, flows: talk(one, other), fault }).successors, [])
   })
 }
+
+for (const hosts of [8, 20]) {
+  const pair = (everyMs: number, sinceMs = 0): Flow[] => [
+    { from: 6, to: 7, everyMs, sinceMs },
+    { from: 7, to: 6, everyMs, sinceMs: sinceMs + 1 }
+  ]
+  const broadcasts = (sinceMs = 0): Flow[] => [{ from: 6, to: null, everyMs: 1_000, sinceMs }]
+  const cut: Fault = { kind: 'cut', from: [6], to: [7], both: true, forMs: 20_000 }
+
+  test(`neither busy members nor a broadcast a second wake the election of ${hosts} hosts`, () => {
+    for (const flows of [pair(1_000), pair(10), broadcasts()])
+      assert.deepEqual(awakeOnes(play({ hosts, flows, hasShortcuts: true }).messages), [])
+  })
+
+  test(`a loss of 1 % hardly wakes the election of ${hosts} hosts beside a broadcast a second`, () => {
+    const network = { ...localNetwork, loss: 0.01 }
+    assert.deepEqual(
+      awakeOnes(play({ hosts, flows: broadcasts(), network, hasShortcuts: true }).messages),
+      []
+    )
+  })
+
+  test(`a frame a second between ${hosts} hosts recovers within 3 s, whenever the fault comes`, () => {
+    for (const sinceMs of [10, 500, 990])
+      for (const [flows, fault] of [
+        [pair(1_000, sinceMs), cut],
+        [broadcasts(sinceMs), powerLoss]
+      ] as const) {
+        const { outageMs } = play({ hosts, flows, fault, hasShortcuts: true })
+        assert.ok(outageMs < 2_100, `${fault.kind}, ${sinceMs} ms after a frame: ${outageMs} ms`)
+      }
+  })
+
+  test(`a busy pair of ${hosts} hosts leaves a broken path within 600 ms`, () => {
+    const { outageMs } = play({ hosts, flows: pair(10), fault: cut, hasShortcuts: true })
+    assert.ok(outageMs < 600, `${outageMs} ms`)
+  })
+
+  test(`the loss of the vSwitch does not interrupt a pair of ${hosts} hosts`, () => {
+    const { outageMs } = play({ hosts, flows: pair(10), fault: powerLoss, hasShortcuts: true })
+    assert.ok(outageMs < 20, `${outageMs} ms`)
+  })
+}
+
+test('the trunk of a new conversation wakes no election', () => {
+  const flows = [{ from: 6, to: 7, everyMs: 1_000, sinceMs: restedMs + 1_000 }]
+  assert.deepEqual(awakeOnes(play({ hosts: 20, flows, hasShortcuts: true }).messages), [])
+})
 
 test('a lossy talker moves no vSwitch, and a lossy vSwitch hands over although most hosts rest', () => {
   const successorsOf = (host: number): number[] => {

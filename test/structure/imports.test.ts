@@ -16,6 +16,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     debian: ['base'],
     election: ['base'],
     shortcuts: ['base', 'election'],
+    members: ['base', 'election', 'shortcuts'],
     wires: ['base', 'spec', 'election'],
     layout: ['base', 'ip', 'spec', 'wires'],
     liveness: ['base', 'admission'],

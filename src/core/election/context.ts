@@ -83,6 +83,13 @@ export class ElectionContext {
     return activeTerm?.state === 'active' ? activeTerm.term : (followed?.term ?? null)
   }
 
+  /** Returns whether the trunk to a host serves only a shortcut, so that its changes must not wake this election. */
+  isBypass(host: HostKey): boolean {
+    const { followed, candidates } = this
+    const hasActive = followed !== null && followed.suspectAt === null && followed.peer !== host
+    return this.mayRest && hasActive && !this.isCandidate && !candidates.includes(host)
+  }
+
   get isCandidate(): boolean {
     return this.candidates.includes(this.self)
   }

@@ -239,8 +239,8 @@ export class Election {
       peer.recordRefusal(context.now)
       return
     }
-    if (context.activeTerm === null) context.probe(peer, 0)
-    else this.#active.beats.sendNow(peer)
+    if (context.activeTerm !== null) this.#active.beats.sendNow(peer)
+    else if (!context.isBypass(peer.key)) context.probe(peer, 0)
   }
 
   #toSlowRtt(rttMs: number): number {

@@ -11,7 +11,7 @@ import type { ActiveTerm } from './active-term.ts'
 import type { ElectionContext } from './context.ts'
 import type { FollowerRole } from './follower.ts'
 import type { ElectionMessage } from './message.ts'
-import { busyFloodFrames, busyReportMs, lostTrunkSearchMs, restAfterMs, restRetryMs } from './settings.ts'
+import { lostTrunkSearchMs, restAfterMs, restRetryMs } from './settings.ts'
 import type { AwakePeers, ElectionInput } from './types.ts'
 
 type Input = ElectionInput<ElectionMessage>
@@ -177,32 +177,12 @@ export class Rest {
 }
 
 /** Returns false for the inputs that a host has all the time while other hosts have traffic. */
-function isNews(input: Input, { followed, activeTerm }: ElectionContext): boolean {
+function isNews(input: Input, context: ElectionContext): boolean {
+  const { followed, activeTerm } = context
+  if (input.kind === 'trunk') return !context.isBypass(input.peer)
   if (input.kind !== 'message') return input.kind !== 'tick'
   const { kind, followedTerm } = input.message
   if (activeTerm === null && input.from === followed?.peer) return kind !== 'beat' && kind !== 'rest'
   if (activeTerm !== null && followedTerm?.host !== activeTerm.term.host) return true
   return kind !== 'status' && kind !== 'probe' && kind !== 'rest'
-}
-
-/** Decides which frames of a vLAN the election gets as `busy`. */
-export class BusyReports {
-  #isReported = false
-  #floodedFrames = 0
-  #intervalEndsAt = -Infinity
-
-  /**
-   * Returns whether to report a frame. `isOwn`: it comes from a port of this host, or is addressed to one. Other frames,
-   * such as the ARP requests of other hosts, count only as a stream.
-   */
-  isDue(isOwn: boolean, now: Instant): boolean {
-    if (now >= this.#intervalEndsAt) {
-      this.#intervalEndsAt = now + busyReportMs
-      this.#isReported = false
-      this.#floodedFrames = 0
-    }
-    if (this.#isReported) return false
-    this.#isReported = isOwn || ++this.#floodedFrames >= busyFloodFrames
-    return this.#isReported
-  }
 }

@@ -124,7 +124,7 @@ export const maxSearchStride = 64
 export const newCandidateWaitMs = 400
 /** A trunk that this host does not need ends after this time. */
 export const spareTrunkMs = 60_000
-/** Time without frames of its own after which a host can rest (rest.ts). Each single frame costs beats for this long. */
+/** Time without busy traffic after which a host or a trunk can rest (rest.ts). */
 export const restAfterMs = 5_000
 /** The active asks a follower to rest this long after it woke, and again this long after an objection. */
 export const restAskMs = 1_000
@@ -138,10 +138,14 @@ export const askOthersMs = 100
 export const wokenVoteMs = 200
 /** How long the active searches rapidly for a lost trunk: until a resting follower has noticed the loss, too. */
 export const lostTrunkSearchMs = 25_000
-/** Frames for other hosts, or for all, count as traffic from this number in `busyReportMs`. They then cost as much as beats. */
+/** A host or a trunk is busy from this number of frames in `busyReportMs`. Pings in both directions stay below it. */
+export const busyFrames = 6
+/** The same for frames for other hosts, or for all. They then cost as much as beats. */
 export const busyFloodFrames = 40
-/** The forwarder reports frames at most once in this time. */
 export const busyReportMs = 1_000
+/** A frame is followed by a probe if the peer has been silent for this long: on a busy trunk, and on a resting one. */
+export const busySilenceMs = 100
+export const restingSilenceMs = 900
 /** All time-outs have room for this round trip. A host with a longer one is far, and time-outs add its round trip. */
 export const nearRttMs = 250
 /** Longest round trip that time-outs add. */

@@ -1,19 +1,23 @@
-/** Decides which trunks of a slice probe their paths rarely: those that neither an election nor a frame needs. */
+/** Decides which trunks of a slice probe their paths rarely: those that neither an election nor busy traffic needs. */
 import type { HostKey, Instant } from '../base/ids.ts'
-import { busyReportMs, restAfterMs } from './settings.ts'
+import { FrameCount } from './busy-reports.ts'
+import { busyFrames, busyReportMs, busySilenceMs, restAfterMs, restingSilenceMs } from './settings.ts'
 import type { AwakePeers } from './types.ts'
 
 interface RestingElection {
-  readonly isResting?: boolean
   /** Absent: all. */
   readonly awakePeers?: AwakePeers
+}
+
+interface Traffic {
+  readonly count: FrameCount
+  awakeUntil: number
 }
 
 export class TrunkRest {
   /** Null: all. */
   #awake: ReadonlySet<HostKey> | null = null
-  /** When the last unicast frame went to each peer. */
-  readonly #usedAt = new Map<HostKey, Instant>()
+  readonly #traffic = new Map<HostKey, Traffic>()
   #updateAt = -Infinity
 
   isResting(peer: HostKey): boolean {
@@ -25,23 +29,33 @@ export class TrunkRest {
     this.#updateAt = -Infinity
   }
 
-  /** Records a unicast frame to a peer. If its path has failed during the rest, the trunk must find another one now. */
-  noteFrame(peer: HostKey, now: Instant): void {
-    this.#usedAt.set(peer, now)
-    if (this.isResting(peer)) this.invalidate()
+  /**
+   * Records a frame to a peer. A trunk that does not answer wakes, because it must find another path now. Returns for how
+   * long the peer may have been silent without a probe after this frame.
+   */
+  noteFrame(peer: HostKey, isAnswering: boolean, now: Instant): number {
+    const traffic = this.#traffic.getOrInsertComputed(peer, newTraffic)
+    if (traffic.count.add(now) >= busyFrames || !isAnswering) {
+      if (traffic.awakeUntil <= now) this.invalidate()
+      traffic.awakeUntil = now + restAfterMs
+    }
+    return now < traffic.awakeUntil ? busySilenceMs : restingSilenceMs
   }
 
-  isDue(now: Instant): boolean {
-    return now >= this.#updateAt
+  /** When {@link update} is due. */
+  get deadline(): number {
+    return this.#updateAt
   }
 
   update(elections: readonly RestingElection[], now: Instant): void {
-    this.#updateAt = now + busyReportMs
-    // While all elections rest, no timer would end the use of a trunk.
-    const allRest = elections.every(({ isResting }) => isResting === true)
-    for (const [peer, at] of this.#usedAt) if (allRest || now - at >= restAfterMs) this.#usedAt.delete(peer)
+    const busy = [...this.#traffic].flatMap(([peer, { awakeUntil }]) => (now < awakeUntil ? peer : []))
+    this.#updateAt = busy.length === 0 ? Infinity : now + busyReportMs
     const lists = elections.map(({ awakePeers }) => awakePeers ?? 'all')
     const needsAll = lists.length === 0 || lists.includes('all')
-    this.#awake = needsAll ? null : new Set([...(lists.flat() as HostKey[]), ...this.#usedAt.keys()])
+    this.#awake = needsAll ? null : new Set([...(lists.flat() as HostKey[]), ...busy])
   }
+}
+
+function newTraffic(): Traffic {
+  return { count: new FrameCount(), awakeUntil: -Infinity }
 }

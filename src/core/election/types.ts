@@ -64,7 +64,7 @@ export type ElectionInput<M> =
       /** Factor for all intervals and time-outs (slow-clock.ts); absent: 1. */
       readonly slowdown?: number
     }
-  /** This host has traffic on the vLAN (`BusyReports`). Required only with `mayRest`. */
+  /** This host has much traffic through the vSwitch (`BusyReports`), or has reason to doubt it. Required only with `mayRest`. */
   | { readonly kind: 'busy' }
   /** All ports of this host on the vLAN. */
   | { readonly kind: 'ports'; readonly ports: readonly Port[] }

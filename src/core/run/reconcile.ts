@@ -18,7 +18,8 @@ import { holderNeighbours } from '../records/holders.ts'
 import { mayRest } from '../records/quiet.ts'
 import { hostsNamedIn, type MeshView } from '../records/view.ts'
 import { edgeTrunks, fullMeshHosts } from '../base/trunk-limits.ts'
-import { hostsRowsOf } from '../layout/addresses.ts'
+import { hostsRowsOf, withoutPrefixLength } from '../layout/addresses.ts'
+import { isAttached, isDevice } from '../layout/doors.ts'
 import { type RouteGraph, routeGraphOf } from '../layout/shortest-paths.ts'
 import { type Endpoint, multihomedOf } from '../routing/reachable-names.ts'
 import type { Spec, SpecEntity, SpecLan, SpecNic } from '../spec/spec.ts'
@@ -52,7 +53,9 @@ export interface LocalPart {
       readonly nic: string
       readonly hosts: readonly HostId[]
       readonly maxClaim: number
+      readonly addresses?: readonly string[]
     }[]
+    readonly isPrivate?: true
     readonly access?: LanAccess
     readonly wire?: readonly WireEnd[]
   })[]
@@ -143,7 +146,8 @@ export function localPart(
     hash,
     lans: lans.map((lan) => {
       const members = membersOf.get(lan.name) ?? []
-      const ports = portsOn(spec, lan.name)
+      const isPrivate = privateLanOf(spec)?.name === lan.name
+      const ports = portsOn(spec, lan.name, isPrivate)
       const hosts = switchCandidates(lan.hosts, members)
       const access = lanAccessOf(spec, lan)
       const eligible = hosts.length < lan.hosts.length && { eligible: lan.hosts }
@@ -154,6 +158,7 @@ export function localPart(
         ...eligible,
         members,
         ports,
+        ...(isPrivate && { isPrivate }),
         ...(access && { access }),
         ...(partitioned.has(lan.name) && { isPartitioned: true as const }),
         ...wire
@@ -229,12 +234,26 @@ export function lanMembers(spec: Spec, lan: string): HostId[] {
   return [...members].toSorted()
 }
 
-function portsOn(spec: Spec, lan: string): LocalPart['lans'][number]['ports'] {
-  return entitiesOn(spec.entities, lan).flatMap(({ name, nics, hosts, generation }) =>
-    nics
+/** Returns the vLAN whose members exchange frames directly; undefined: the VIOLIN is no private network, or has `switching:`. */
+export function privateLanOf({ admit, lans: [lan] }: Spec): SpecLan | undefined {
+  return admit === undefined || lan?.switching !== undefined ? undefined : lan
+}
+
+function portsOn(spec: Spec, lan: string, isPrivate: boolean): LocalPart['lans'][number]['ports'] {
+  return entitiesOn(spec.entities, lan).flatMap((entity) => {
+    const { name, nics, hosts, generation } = entity
+    // Claims decide where a machine is, or a device with several portals. Only the vSwitch compares claims.
+    const isFixed = isPrivate && hosts.length === 1 && (isAttached(entity) || isDevice(entity))
+    return nics
       .filter((nic) => nic.lan === lan)
-      .map((nic) => ({ entity: name, nic: nic.name, hosts, maxClaim: maxClaimOf(generation) }))
-  )
+      .map((nic) => ({
+        entity: name,
+        nic: nic.name,
+        hosts,
+        maxClaim: maxClaimOf(generation),
+        ...(isFixed && { addresses: nic.ips.map(withoutPrefixLength) })
+      }))
+  })
 }
 
 /** Returns the candidates for the vSwitch while all hosts live. The election replaces lost ones (election/candidates.ts). */

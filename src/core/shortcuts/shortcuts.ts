@@ -247,6 +247,6 @@ function stampOf(now: Instant): number {
 }
 
 /** FNV-1a of two sets of MACs. It only detects that two hosts differ: each host checks the frames itself. */
-function digestOf(first: readonly Mac[], second: readonly Mac[]): number {
+export function digestOf(first: readonly Mac[], second: readonly Mac[]): number {
   return fnv1a(`${first.toSorted().join('')} ${second.toSorted().join('')}`)
 }

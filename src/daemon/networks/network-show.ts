@@ -188,7 +188,7 @@ function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
   })
 }
 
-/** Returns why this host exchanges no frames with the other members; null: it has a vSwitch, or no slice. */
+/** Returns why this host exchanges no broadcast frames with the other members; null: it has a vSwitch, or no slice. */
 function vswitchTrouble({ id, spec }: ViolinView, { reconciler, peers }: Parts): Diagnosis | null {
   const running = reconciler.violins.get(id)
   const lan = running?.part?.lans[0]?.name
@@ -211,13 +211,20 @@ async function findWays(parts: Parts, violin: ViolinView, hosts: readonly HostId
   const framesOnly = await frameContacts.amongLost(hosts)
   const silent = new Set(hosts.filter((host) => frameContacts.isLost(host) && !framesOnly.has(host)))
   const slice = slices.get(violin.id)
-  if (slice === null || vswitchTrouble(violin, parts) !== null) return { detours: null, framesOnly, silent }
+  if (slice === null) return { detours: null, framesOnly, silent }
   // A large private network has trunks only between the members that exchange frames.
   const tries = (host: HostId, { trunks }: SliceStatus): boolean =>
     !silent.has(host) && trunks.some(({ peer, up }) => peer === host && up)
   // A slice that does not answer knows no ways.
   const detours = await findDetours(slice, mesh.self, records.view, tries).catch(nullOn('timeout'))
-  return { detours, framesOnly, silent }
+  const hasVswitch = vswitchTrouble(violin, parts) === null
+  return { detours: detours === null || hasVswitch ? detours : onlyShortcuts(detours), framesOnly, silent }
+}
+
+/** Omits the trunks that carry no frames without a vSwitch. */
+function onlyShortcuts({ status, vswitches }: Detours): Detours {
+  const trunks = status.trunks.filter(({ shortcuts = [] }) => shortcuts.length > 0)
+  return { status: { ...status, trunks }, vswitches }
 }
 
 /** Returns a member with the way of frames to it. */

@@ -41,7 +41,7 @@ export class PathMtu {
   bytes: number = baseDatagramBytes
   /** Length of the next probe. */
   probeBytes: number = maxDatagramBytes
-  /** While no frames flow, the size is of no use and is not probed again. */
+  /** While few frames flow, the size is probed only after a datagram that a narrow path would drop. */
   isResting = false
   /** The target of a probe is its length. */
   readonly #probes: PendingProbes<number>
@@ -52,6 +52,8 @@ export class PathMtu {
   #missed = 0
   #nextMs = Infinity
   #answeredMs = -Infinity
+  /** Whether such a datagram was sent since the size was last decided. */
+  #isNeeded = false
 
   constructor(nonces: Nonces) {
     this.#probes = new PendingProbes(nonces)
@@ -68,23 +70,30 @@ export class PathMtu {
     this.#probeNext(this.#fullBytes, path === 'none' ? Infinity : nowMs)
   }
 
+  get #isPaused(): boolean {
+    return this.isResting && !this.#isNeeded
+  }
+
   get deadlineMs(): number {
-    if (this.isResting) return Infinity
+    if (this.#isPaused) return Infinity
     return Number.isNaN(this.#sentMs) ? this.#nextMs : this.#sentMs + this.#timeoutMs
   }
 
   /** Records that a datagram of `length` bytes is sent; returns whether `deadlineMs` is earlier now. */
   noteSent(length: number): boolean {
+    const wasPaused = this.#isPaused
+    this.#isNeeded ||= length > narrowDatagramBytes
     const confirmMs = this.#answeredMs + sizeConfirmMs
     // Ignore datagrams longer than `bytes`: they were started before the size was reduced.
-    if (length <= baseDatagramBytes || length > this.bytes || this.#nextMs <= confirmMs) return false
+    if (length <= baseDatagramBytes || length > this.bytes || this.#nextMs <= confirmMs)
+      return wasPaused && this.#isNeeded
     this.#nextMs = confirmMs
     return true
   }
 
   /** Returns the body of a probe to pad to {@link probeBytes} and send now; null if none is due. */
   nextProbe(nowMs: number, rttMs: number = 0): Uint8Array | null {
-    if (this.isResting) return null
+    if (this.#isPaused) return null
     if (nowMs >= this.#sentMs + this.#timeoutMs) this.#miss(nowMs)
     if (!Number.isNaN(this.#sentMs) || nowMs < this.#nextMs) return null
     this.#sentMs = nowMs
@@ -98,6 +107,7 @@ export class PathMtu {
     if (probe === null) return false
     this.bytes = Math.max(this.bytes, probe.target)
     this.#answeredMs = nowMs
+    this.#isNeeded = false
     this.#probeNext(this.#fullBytes, nowMs + sizeReprobeMs)
     return true
   }
@@ -112,6 +122,7 @@ export class PathMtu {
       this.#probeNext(this.#baseBytes, nowMs)
     } else {
       this.bytes = narrowDatagramBytes
+      this.#isNeeded = false
       this.#probeNext(this.#fullBytes, nowMs + sizeReprobeMs)
     }
   }

@@ -47,6 +47,8 @@ export const restingKeepAliveMs = 20_000
 export const restingSpareMs = 240_000
 /** Probes of the peer in a row that replace those of a resting end. Only its own probes show that the peer hears it. */
 const maxDeferredProbes = 8
+/** Least interval between the probes of a check. An answer is overdue when two of them have had none. */
+const checkRepeatMs = 100
 /** Missed probes in a row before a worse path replaces the current one. A single probe may get lost on a bad network. */
 const missedForFallback = 2
 /** Time in which the daemons can find a relay or a tunnel on the first uplink, before further uplinks are probed. */
@@ -72,6 +74,9 @@ export class UnderlayPaths {
   #deadlineMs: number | null = null
   #isResting = false
   #deferredProbes = 0
+  /** When frames or an answer last arrived on the path in use. */
+  #heardMs = -Infinity
+  #isChecking = false
   #isTimed = false
   #isInDoubt = false
   /** Time from which further uplinks are probed; Infinity: the first uplink works. */
@@ -103,6 +108,18 @@ export class UnderlayPaths {
     return this.#trials.rival
   }
 
+  /** Whether a {@link check} waits for its answer. */
+  get isChecking(): boolean {
+    return this.#isChecking
+  }
+
+  /** Whether that answer is late. This is known before a probe counts as missed. */
+  get isCheckOverdue(): boolean {
+    return (
+      this.#isChecking && this.current !== null && (this.current.probesSent > 2 || this.current.missed > 0)
+    )
+  }
+
   /** Whether the daemon should look for further paths. */
   get needsSearch(): boolean {
     return this.current === null || rankOf(this.current) > 0 || this.#isInDoubt
@@ -116,6 +133,15 @@ export class UnderlayPaths {
     for (const candidate of this.candidates)
       if (candidate.nextMs < Infinity && candidate.nextMs > nowMs + this.#interval(candidate))
         candidate.nextMs = nowMs
+  }
+
+  /** Call it for a frame: probes the path in use unless it has delivered something within `silenceMs`. Returns whether it does. */
+  check(silenceMs: number, nowMs: number): boolean {
+    if (this.current === null || this.#isChecking || nowMs - this.#heardMs < silenceMs) return false
+    this.#isChecking = true
+    this.current.nextMs = nowMs
+    this.#deadlineMs = null
+    return true
   }
 
   /** Handles a probe of the peer. With its answer it keeps the mappings of both NATs, so a resting end defers its own. */
@@ -189,7 +215,10 @@ export class UnderlayPaths {
   noteSource(ip: Ip, port: number, nowMs: number, isData: boolean = false): void {
     const current = this.current
     if (isData) this.#trials.notePeerPath(ip, port)
-    if (current !== null && current.ip === ip && current.port === port) return
+    if (current !== null && current.ip === ip && current.port === port) {
+      if (isData) this.#heardMs = nowMs
+      return
+    }
     this.#deadlineMs = null
     const known = this.#list.add(ip, port, true, nowMs)
     if (known !== null && !known.isReachable) this.#probeSoon(known, nowMs)
@@ -266,7 +295,11 @@ export class UnderlayPaths {
     if (isTimed) path.history.addTimed(sample, nowMs)
     // The rapid probes of a trial would soon replace all samples from before a queue.
     if (isTimed && (this.rival === null || !path.delay.isTrusted)) path.delay.add(sample)
-    if (path === this.current) this.#deferredProbes = 0
+    if (path === this.current) {
+      this.#deferredProbes = 0
+      this.#heardMs = nowMs
+      this.#isChecking = false
+    }
     this.#choose(nowMs)
     if (path.nextMs < Infinity && !this.#isOnTrial(path)) path.nextMs = nowMs + this.#interval(path)
     return true
@@ -287,6 +320,7 @@ export class UnderlayPaths {
     const current = (this.current = this.#nextPath(nowMs))
     if (current !== former || current === null) {
       this.#trials.reset(nowMs)
+      this.#isChecking = false
       // A spare path is probed rarely, so its last answer may be old, and its next probe far away.
       if (current !== null) current.nextMs = nowMs
     }
@@ -349,6 +383,8 @@ export class UnderlayPaths {
     if (candidate === this.rival) return this.#trials.rivalPauseMs * jitter
     if (this.#isOnTrial(candidate) || (needsSamples && candidate.probesSent === 0))
       return trialPauseMs * jitter
+    if (this.#isChecking && candidate === this.current && candidate.missed === 0)
+      return Math.max(checkRepeatMs, 2 * (candidate.rttMs ?? 0))
     const laterMs = isIndirect(candidate) ? relaySearchMs : searchMs
     // A new address gets all its first probes, which can open a NAT.
     const isKnown = candidate.isReachable || candidate.probesSent > searchFastProbes

@@ -43,7 +43,9 @@ export const controlType = {
   /** The sender's counters of data: received and lost datagrams, and bytes (f64 each). */
   traffic: 17,
   /** One byte from a host with several uplinks: 1 if this datagram leaves through a further uplink, 0 if not. */
-  uplink: 18
+  uplink: 18,
+  /** A message between the members of a private network (core/members/message.ts). */
+  member: 19
 } as const
 
 export const controlItemHeaderBytes = 7

@@ -5,6 +5,7 @@
  */
 import { unreachable } from '#core/base/ids.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
+import type { Group } from '#core/members/message.ts'
 import { flowLeaseMs } from '#core/shortcuts/flow-cache.ts'
 import type { PingOutcome } from '#core/status/ping.ts'
 import type { Mark } from '#core/trace/packet.ts'
@@ -45,6 +46,7 @@ export interface ForwarderClientEvents {
   sessionNeeded(peer: HostKey): void
   trunkUsed(peer: HostKey): void
   datagram(peer: HostKey, datagram: Uint8Array): void
+  groupsChanged?(): void
   /** The result of `electionPeers` changed. */
   peersChanged(): void
   port(port: number, up: boolean, reason: string): void
@@ -107,6 +109,7 @@ export class ForwarderClient {
   #nextCapture = 1
   #nextStatus = 1
   #relays = true
+  #ownGroups: readonly Group[] | null = null
   #backupUplinks: readonly number[] = []
   #stopped = false
 
@@ -159,6 +162,12 @@ export class ForwarderClient {
   setRelaying(relays: boolean): void {
     if (relays !== this.#relays) this.#threads.postAll({ kind: 'relaying', relays })
     this.#relays = relays
+  }
+
+  /** Sets the multicast groups that this host gets in a private network; null: all. */
+  setOwnGroups(groups: readonly Group[] | null): void {
+    if (groups?.join() !== this.#ownGroups?.join()) this.#threads.postAll({ kind: 'own-groups', groups })
+    this.#ownGroups = groups
   }
 
   setBackupUplinks(uplinks: readonly number[]): void {
@@ -430,6 +439,8 @@ export class ForwarderClient {
         return events.trunkUsed(report.peer)
       case 'datagram':
         return events.datagram(report.peer, report.datagram)
+      case 'groups-changed':
+        return events.groupsChanged?.()
       case 'port':
         return events.port(report.port, report.up, report.reason)
       case 'carrier':
@@ -498,6 +509,7 @@ export class ForwarderClient {
     const isOwn = ({ lan }: { readonly lan: LanKey }): boolean => this.#threadOf.get(lan) === thread
     const post = (command: Command): void => this.#threads.post(thread, command)
     if (!this.#relays) post({ kind: 'relaying', relays: false })
+    if (this.#ownGroups !== null) post({ kind: 'own-groups', groups: this.#ownGroups })
     if (this.#backupUplinks.length > 0) post({ kind: 'backup-uplinks', uplinks: this.#backupUplinks })
     for (const command of [...this.#lans.values()].filter(isOwn)) post(command)
     for (const command of [...this.#ports.values()].filter(isOwn)) {

@@ -20,6 +20,7 @@ import { type ControlItem, controlType } from '#frame/trunk/control.ts'
 import { dropReason } from '#frame/drops.ts'
 import { ethernetHeaderBytes, isGroup, macHigh } from '#frame/ethernet.ts'
 import { audience, audienceOf, maxFloodedNics } from '#frame/listeners.ts'
+import { isMembershipReport } from '#frame/member-table.ts'
 import { isPing } from '#frame/ping.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { drain } from '#syscalls/eventfd.ts'
@@ -112,6 +113,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       refused: (peer) => this.#lans.peerRefused(peer),
       changed: (trunk, up, fresh) => this.#trunkChanged(trunk, up, fresh),
       searchChanged: (trunk) => this.#reportTrunk(trunk),
+      answersChanged: (trunk) => this.#lans.answersChanged(trunk),
       delayChanged: (trunk) => this.#lans.delayChanged(trunk),
       sessionNeeded: (peer) => env.report({ kind: 'trunk-wanted', peer }),
       trunkUsed: (peer) => env.report({ kind: 'trunk-used', peer }),
@@ -251,6 +253,8 @@ export class ForwarderLoop implements DescriptorWatcher {
     switch (command.kind) {
       case 'lan':
         return this.#configureLan(command)
+      case 'own-groups':
+        return this.#lans.setOwnGroups(command.groups)
       case 'lan-remove':
         return this.#removeLan(command)
       case 'port':
@@ -455,6 +459,12 @@ export class ForwarderLoop implements DescriptorWatcher {
     if (entry.captures.lan.length > 0) this.#captures.copy(entry.captures.lan, 'outbound', at, length)
     if (lan.filter?.fromPort(entry, at, length, this.#now) === false)
       return entry.drops.add(dropReason['forged-source'])
+    const { bytes } = this.#buffers.memory
+    if (isGroup(macHigh(bytes, at)) && lan.privateNetwork?.table.ownMacs.has(macOfPort(entry)) === true) {
+      if (isMembershipReport(bytes, at)) this.#env.report({ kind: 'groups-changed' })
+      const answerLength = lan.privateNetwork.resolve(at, length)
+      if (answerLength !== null) return this.#ports.send(entry.index, at, answerLength, this.#now)
+    }
     if (lan.senderTags?.needsTag(at, macOfPort(entry)) === true)
       for (const tagged of lan.senderTags.tagged(at, length, macOfPort(entry)))
         this.#switch(lan, entry, tagged.at, tagged.length)
@@ -488,7 +498,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     if (key === undefined || lan === undefined) return this.#buffers.drops.add(dropReason['old-term'])
     const { fabric } = lan
     const { bytes } = this.#buffers.memory
-    const isShortcut = fabric.isWire || fabric.shortcuts.receives(trunk.index, tag)
+    const isShortcut = fabric.isWire || fabric.isShortcut(trunk.index, tag)
     if (this.#probes.isActive) {
       const role = isShortcut ? 'shortcut' : trunk.tags.isOwn(tag) ? 'to-vswitch' : 'from-vswitch'
       this.#probes.see(key, { point: 'from-trunk', peer: trunk.peer, role }, at, length)
@@ -533,9 +543,8 @@ export class ForwarderLoop implements DescriptorWatcher {
       else if (!isFlooded) this.#toPort(lan, location, at, length)
     }
     if (lan.fabric.toSites) this.#replication.send(lan, at, length, source)
-    if (lan.busyReports === null) return
-    const isUnicast = count === 1 && !isGroup(macHigh(this.#buffers.memory.bytes, at))
-    this.#lans.noteFrame(lan, source >= 0, isUnicast ? (targets[0] as number) : null)
+    if (lan.busyReports === null || lan.fabric.isBetweenMembers) return
+    this.#lans.noteFrame(lan, source >= 0, !isGroup(macHigh(this.#buffers.memory.bytes, at)), count)
   }
 
   #flood(key: LanKey, at: number, length: number, source: number): void {

@@ -21,17 +21,21 @@ const RTM_DELROUTE = 25
 const NLM_F_CREATE_EXCL = netlinkFlag.create | netlinkFlag.exclusive
 const RTMGRP_LINK = 1
 const IFF_UP = 1
+const IFF_ALLMULTI = 0x200
 const IFLA_ADDRESS = 1
 const IFLA_IFNAME = 3
 const IFLA_MTU = 4
+const IFLA_MASTER = 10
 const IFLA_TXQLEN = 13
 const IFLA_OPERSTATE = 16
 const IFLA_LINKINFO = 18
 const IFLA_STATS64 = 23
 const IFLA_GROUP = 27
 const IFLA_NET_NS_FD = 28
+const IFLA_PROMISCUITY = 30
 const IFLA_NUM_TX_QUEUES = 31
 const IFLA_NUM_RX_QUEUES = 32
+const IFLA_ALLMULTI = 61
 const IFLA_INFO_KIND = 1
 const IFLA_INFO_DATA = 2
 const VETH_INFO_PEER = 1
@@ -162,6 +166,20 @@ export function unsentFrames(socket: number, index: number): number {
   const [statistics] = link === undefined ? [] : valuesAt(link.body.subarray(header.length), IFLA_STATS64)
   // `tx_dropped` is the eighth counter of struct rtnl_link_stats64.
   return Number(statistics?.readBigUInt64LE(7 * 8) ?? 0)
+}
+
+/**
+ * Returns whether an interface accepts all multicast frames, as in a bridge or during a capture. Before Linux 6.1, this
+ * omits the interfaces of a multicast router.
+ */
+export function acceptsAllMulticast(socket: number, index: number): boolean {
+  const header = words(0, index, 0, 0)
+  const [link] = exchange(socket, `read interface ${index}`, message(RTM_GETLINK, 0, header))
+  if (link === undefined) return false
+  const attributes = link.body.subarray(header.length)
+  const isSet = (type: number): boolean => valuesAt(attributes, type).some((one) => one.readUInt32LE() !== 0)
+  const hasFlag = (link.body.readUInt32LE(8) & IFF_ALLMULTI) !== 0
+  return hasFlag || [IFLA_MASTER, IFLA_PROMISCUITY, IFLA_ALLMULTI].some(isSet)
 }
 
 export function subscribeToLinks(socket: number): void {

@@ -157,3 +157,18 @@ test('the full size over IPv6 leaves room for the longer header', () => {
   assert.ok(probe !== null && size.handleAnswer(probe, 10))
   assert.equal(size.bytes, 1_452)
 })
+
+test('a resting path is probed only after a long datagram, and then finds a smaller size', () => {
+  const size = started()
+  sizesOn(size, { forMs: 1_000 })
+  size.handleAnswer(size.nextProbe(20_000) as Uint8Array, 20_000)
+  size.isResting = true
+  size.noteSent(200)
+  assert.deepEqual([size.deadlineMs, size.nextProbe(60_000)], [Infinity, null])
+  assert.equal(size.noteSent(maxDatagramBytes), true)
+  for (let now = 60_000; now < 62_000; now += 10) {
+    const probe = size.nextProbe(now)
+    if (probe !== null && size.probeBytes <= 1_300) size.handleAnswer(probe, now)
+  }
+  assert.deepEqual([size.bytes, size.deadlineMs], [baseDatagramBytes, Infinity])
+})

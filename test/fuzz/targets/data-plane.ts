@@ -61,6 +61,7 @@ import {
   encodeShortcutMessage,
   type ShortcutMessage
 } from '#core/shortcuts/message.ts'
+import { decodeMemberMessage, encodeMemberMessage, type MemberMessage } from '#core/members/message.ts'
 import { decodeWireMessage, encodeWireMessage, type WireMessage } from '#core/wires/message.ts'
 
 const term = { counter: 7, host: '0011223344556677' as HostKey }
@@ -126,6 +127,28 @@ const shortcuts: Target = {
   decode(bytes) {
     const message = decodeShortcutMessage(bytes)
     if (message !== null) same(encodeShortcutMessage(message), bytes)
+    return message !== null
+  }
+}
+
+const members: Target = {
+  name: 'member message',
+  enters: ['core/members/message.ts decodeMemberMessage'],
+  form: 'bytes',
+  samples: (
+    [
+      { kind: 'offer', tag: 7, digest: 9, isRequest: true },
+      { kind: 'groups', groups: [0x01005e070707, 0x333300000001] },
+      { kind: 'groups-ack', digest: 9 },
+      { kind: 'stream', group: 0x01005e070707 },
+      { kind: 'listeners', group: 0x01005e070707, hosts: ['0123456789abcdef'] }
+    ] as unknown as MemberMessage[]
+  ).map(encodeMemberMessage),
+  maxBytes: maxDatagramBytes,
+  weight: 24,
+  decode(bytes) {
+    const message = decodeMemberMessage(bytes)
+    if (message !== null) same(encodeMemberMessage(message), bytes)
     return message !== null
   }
 }
@@ -745,6 +768,7 @@ const announcements: Target = {
 export const dataPlane: readonly Target[] = [
   election,
   shortcuts,
+  members,
   wires,
   segments,
   items,

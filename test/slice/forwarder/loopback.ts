@@ -46,7 +46,8 @@ export class Node {
         searchChanged: () => undefined,
         trunkUsed: () => undefined,
         sessionNeeded: (peer) => this.wanted.push(peer),
-        delayChanged: () => undefined,
+        answersChanged: () => undefined,
+      delayChanged: () => undefined,
         neighboursChanged: () => undefined
       }
     )

@@ -110,7 +110,7 @@ test('all reports name a vLAN without a vSwitch, and none waits for the host tha
   h1.disconnect()
   await h1.killAll()
   const missing = /home has no vSwitch.* start or reconnect the only eligible host: h1/
-  await prints(h2, 'ping h3', /failed: home has no vSwitch/)
+  await prints(h2, 'ping h3', /frames of home: direct, [^:]* reply from h3 .* failed: lan1 has no vSwitch/)
   refused(await h2.runViolin(['ping', 'h3']), /has no vSwitch; start or reconnect the only eligible host: h1/)
   await until(
     'the loss of h1',
@@ -125,7 +125,7 @@ test('all reports name a vLAN without a vSwitch, and none waits for the host tha
   recordTime('network show beside a dead host', performance.now() - began, 1_500)
   assert.deepEqual(
     members.map(({ path }) => path),
-    ['none', null, 'none']
+    ['none', null, 'direct']
   )
   const script = 'console.log(await (await fetch("http://127.0.0.1:9478/metrics")).text())'
   const { stdout } = await h2.run([process.execPath, '--input-type=module', '-e', script])

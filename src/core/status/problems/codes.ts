@@ -70,7 +70,7 @@ export const problemCodes = {
   },
   'network-without-vswitch': {
     severity: 'error',
-    meaning: 'A private network has no vSwitch, so no frames pass.'
+    meaning: 'A private network has no vSwitch, so only unicast packets between its members pass.'
   },
   'network-degraded': {
     severity: 'warning',

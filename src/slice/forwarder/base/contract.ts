@@ -10,6 +10,7 @@ import type { Frame, Mark } from '#core/trace/packet.ts'
 import type { Place } from '#core/trace/sighting.ts'
 import type { MacOwner, SupersededPort } from '#core/election/ports.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
+import type { Group } from '#core/members/message.ts'
 import type { PingOutcome } from '#core/status/ping.ts'
 import type { EndDelays } from '#core/wires/delays.ts'
 import type { DropCount } from '#frame/drops.ts'
@@ -106,6 +107,13 @@ export interface TrunkSessionParams {
   readonly thread?: number
 }
 
+/** The port of a member or a device of a private network, which the records tie to one host. */
+export interface MemberPort {
+  readonly mac: Mac
+  readonly host: HostKey
+  readonly addresses: readonly string[]
+}
+
 export type Command =
   | {
       readonly kind: 'lan'
@@ -122,6 +130,8 @@ export type Command =
       readonly usesFec?: boolean
       /** Whether its edges exchange unicast frames directly (core/shortcuts). */
       readonly hasShortcuts?: boolean
+      /** Present in a private network, whose members need no vSwitch for unicast frames (core/members). */
+      readonly memberPorts?: readonly MemberPort[]
       /** Whether every port receives every frame. */
       readonly isHub?: boolean
       /** Whether its frames name the port that sent them (lans/sender-tags.ts). */
@@ -136,6 +146,8 @@ export type Command =
       /** The forwarding threads that send its frames, its own first; absent: only its own. */
       readonly threads?: readonly number[]
     }
+  /** Sets the multicast groups that this host gets in a private network; null, as at first: all. */
+  | { readonly kind: 'own-groups'; readonly groups: readonly Group[] | null }
   | { readonly kind: 'lan-remove'; readonly lan: LanKey }
   | {
       readonly kind: 'port'
@@ -295,6 +307,8 @@ export type Report =
   | { readonly kind: 'peers'; readonly lan: LanKey; readonly peers: readonly HostKey[] }
   /** A shortcut or a relayed path needs a trunk to this peer. Repeated while it does. */
   | { readonly kind: 'trunk-used'; readonly peer: HostKey }
+  /** The kernel of this host has joined or left a multicast group in a private network. */
+  | { readonly kind: 'groups-changed' }
   /** A datagram for this host's daemon. */
   | { readonly kind: 'datagram'; readonly peer: HostKey; readonly datagram: Uint8Array }
   /** The machine of a port connected or disconnected. */

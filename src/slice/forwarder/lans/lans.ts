@@ -11,7 +11,7 @@ import type {
   ForwardingRole,
   Tags
 } from '#core/election/types.ts'
-import { BusyReports } from '#core/election/rest.ts'
+import { BusyReports } from '#core/election/busy-reports.ts'
 import { TrunkRest } from '#core/election/trunk-rest.ts'
 import type { HostKey, Instant, LanKey, Mac } from '#core/base/ids.ts'
 import { unreachable } from '#core/base/ids.ts'
@@ -20,10 +20,12 @@ import { parseMac } from '#frame/ethernet.ts'
 import { DropCounters } from '#frame/drops.ts'
 import { Fabric, type TrunkTag } from '#frame/fabric.ts'
 import { groupBySite, type Site } from '#core/layout/replication.ts'
-import type { Command, LanDrops, LanReport } from '../base/contract.ts'
+import type { Command, LanDrops, LanReport, MemberPort } from '../base/contract.ts'
+import { decodeMemberMessage, type Group } from '#core/members/message.ts'
 import { decodeShortcutMessage } from '#core/shortcuts/message.ts'
 import type { Shortcuts } from '#core/shortcuts/shortcuts.ts'
 import { LanFilter } from './lan-filter.ts'
+import { LanMembers } from './lan-members.ts'
 import { LanWire, type SetPathDelays } from './lan-wire.ts'
 import { SenderTags } from './sender-tags.ts'
 import { createShortcuts } from './shortcuts.ts'
@@ -34,7 +36,6 @@ import { aliveIntervalMs, type Trunks } from '../trunks/trunks.ts'
 export interface Elector {
   handle(input: ElectionInput<ElectionMessage>, now: Instant): readonly ElectionEffect<ElectionMessage>[]
   readonly deadline: Deadline | null
-  readonly isResting?: boolean
   readonly awakePeers?: AwakePeers
 }
 
@@ -64,6 +65,8 @@ export interface Lan {
   /** The same object as `election`; null: the vLAN has a vSwitch. */
   readonly wire: LanWire | null
   readonly shortcuts: Shortcuts
+  /** Null: it is not the vLAN of a private network. */
+  privateNetwork: LanMembers | null
   /** Candidates and members. */
   hosts: ReadonlySet<HostKey>
   eligible: ReadonlySet<HostKey>
@@ -87,7 +90,7 @@ export interface Lan {
   switches: boolean
   /** Null: the vLAN never rests. */
   busyReports: BusyReports | null
-  /** The earlier deadline of its election and its shortcuts. */
+  /** The earliest deadline of its election, its shortcuts and its groups. */
   dueAt: number
 }
 
@@ -115,6 +118,8 @@ export class Lans {
   /** All vLANs of a VIOLIN have the same one. */
   #slowdown = 1
   readonly #aliveAt = new Map<HostKey, Instant>()
+  /** A VIOLIN has at most one vLAN that needs them. */
+  #ownGroups: readonly Group[] | null = null
 
   constructor(
     self: HostKey,
@@ -139,9 +144,15 @@ export class Lans {
   }
 
   shortcutReports(): { readonly lan: LanKey; readonly peer: HostKey }[] {
-    return [...this.#byKey].flatMap(([lan, { shortcuts }]) =>
-      shortcuts.directPeers.map((peer) => ({ lan, peer }))
-    )
+    return [...this.#byKey].flatMap(([lan, { shortcuts, privateNetwork, report }]) => {
+      const peers = new Set([
+        ...shortcuts.directPeers,
+        ...(privateNetwork?.members.shortcuts.directPeers ?? [])
+      ])
+      // The frames from and to the host of the vSwitch take the same trunk in any case.
+      const bypassing = [...peers].filter((peer) => report.active !== peer && report.active !== this.#self)
+      return bypassing.map((peer) => ({ lan, peer }))
+    })
   }
 
   dropReports(): LanDrops[] {
@@ -192,6 +203,7 @@ export class Lans {
     if (usedFec || usesFec) this.#updateRepairs(new Set([...before, ...lan.hosts]))
     // Of two hosts, one is the vSwitch.
     this.#permitShortcuts(lan, command.hasShortcuts === true && lan.hosts.size > 2 && lan.wire === null)
+    this.#setMemberPorts(lan, lan.wire === null ? command.memberPorts : undefined)
     this.#feed(lan, {
       kind: 'configure',
       eligible,
@@ -212,6 +224,8 @@ export class Lans {
     const lan = this.#byKey.get(key)
     if (lan === undefined) return
     this.#permitShortcuts(lan, false)
+    this.#setMemberPorts(lan, undefined)
+    this.#trunkRest.invalidate()
     this.#feed(lan, { kind: 'leave' })
     this.#byKey.delete(key)
     this.#deadlineMs = -Infinity
@@ -255,16 +269,43 @@ export class Lans {
       if (message !== null) lan.shortcuts.receive(peer, message, this.now)
       return this.#updateDeadline(lan)
     }
+    if (type === controlType.member) {
+      const message = decodeMemberMessage(body)
+      if (message !== null) lan.privateNetwork?.members.receive(peer, message, this.now)
+      return this.#updateDeadline(lan)
+    }
     const message = this.#elections.decode(body)
     const rttMs = this.#trunks.find(peer)?.paths.current?.rttMs ?? null
     if (message !== null) this.#feed(lan, { kind: 'message', from: peer, message, rttMs })
   }
 
-  /** Handles a frame of a vLAN that can rest. `target`: its only destination, numbered as in the fabric; null: a flood. */
-  noteFrame(lan: Lan, isFromPort: boolean, target: number | null): void {
-    if (target !== null && target < 0) this.#trunkRest.noteFrame(this.#trunks.byIndex(~target).peer, this.now)
-    const isOwn = isFromPort || (target !== null && target >= 0)
+  setOwnGroups(groups: readonly Group[] | null): void {
+    this.#ownGroups = groups
+    for (const lan of this.#byKey.values()) {
+      lan.privateNetwork?.members.ownGroups.set(groups, this.now)
+      this.#updateDeadline(lan)
+    }
+  }
+
+  /** Handles a frame that needs the vSwitch of a vLAN that can rest. The fabric has just given it `count` targets. */
+  noteFrame(lan: Lan, isFromPort: boolean, isUnicast: boolean, count: number): void {
+    const trunk = lan.fabric.onlyTrunk(count)
+    if (trunk >= 0) this.#noteTrunkFrame(this.#trunks.byIndex(trunk))
+    const isOwn = isFromPort || (isUnicast && count === 1 && trunk < 0)
     if (lan.busyReports?.isDue(isOwn, this.now) === true) this.#feed(lan, { kind: 'busy' })
+  }
+
+  /** Lets the probes of a trunk follow its frames. */
+  #noteTrunkFrame(trunk: Trunk): void {
+    const silenceMs = this.#trunkRest.noteFrame(trunk.peer, trunk.isAnswering, this.now)
+    if (trunk.paths.check(silenceMs, this.now)) this.#trunks.deadlineChanged()
+  }
+
+  answersChanged({ peer, isOverdue }: Trunk): void {
+    for (const lan of this.#byKey.values()) {
+      lan.privateNetwork?.members.shortcuts.trunkChanged(peer, false, this.now)
+      if (isOverdue && lan.report.active === peer) this.#feed(lan, { kind: 'busy' })
+    }
   }
 
   peerAlive(peer: HostKey): void {
@@ -286,6 +327,7 @@ export class Lans {
     for (const lan of this.#byKey.values()) {
       if (!lan.hosts.has(trunk.peer)) continue
       lan.shortcuts.trunkChanged(trunk.peer, this.now)
+      lan.privateNetwork?.members.trunkChanged(trunk.peer, fresh, this.now)
       this.#feed(lan, this.#trunkInput(trunk, up, fresh))
     }
   }
@@ -297,9 +339,11 @@ export class Lans {
 
   /** Acts as if frames went to the MACs that these hosts may own. */
   tryShortcuts(peers: readonly HostKey[]): void {
-    for (const { owners, fabric } of this.#byKey.values())
+    for (const { owners, fabric, privateNetwork } of this.#byKey.values()) {
+      for (const peer of peers) privateNetwork?.members.shortcuts.noteFrame(peer, this.now)
       for (const [mac, { hosts }] of owners ?? [])
         if (hosts.some((host) => peers.includes(host))) fabric.shortcuts.onDetour?.(mac)
+    }
   }
 
   handoff(key: LanKey, to: HostKey | null): void {
@@ -325,7 +369,7 @@ export class Lans {
   /** Ticks the elections and shortcuts whose deadline has passed. */
   tick(): void {
     if (this.now >= this.deadlineMs) this.#tickLans()
-    if (!this.#trunkRest.isDue(this.now)) return
+    if (this.now < this.#trunkRest.deadline) return
     this.#trunkRest.update(
       Array.from(this.#byKey.values(), ({ election }) => election),
       this.now
@@ -339,13 +383,15 @@ export class Lans {
       const deadline = lan.election.deadline
       if (deadline !== null && deadline.at <= this.now) this.#feed(lan, { kind: 'tick' })
       if (lan.shortcuts.deadline <= this.now) lan.shortcuts.tick(this.now)
+      lan.privateNetwork?.members.ownGroups.tick(this.now)
       this.#updateDeadline(lan)
     }
   }
 
   /** Call it after each input of a vLAN. Most inputs spare the search of all vLANs. */
   #updateDeadline(lan: Lan): void {
-    lan.dueAt = Math.min(lan.election.deadline?.at ?? Infinity, lan.shortcuts.deadline)
+    const groupsDueAt = lan.privateNetwork?.members.ownGroups.deadline ?? Infinity
+    lan.dueAt = Math.min(lan.election.deadline?.at ?? Infinity, lan.shortcuts.deadline, groupsDueAt)
     if (lan === this.#earliest) this.#deadlineMs = -Infinity
     else if (lan.dueAt < this.#deadlineMs) {
       this.#deadlineMs = lan.dueAt
@@ -357,10 +403,32 @@ export class Lans {
     const { fabric, shortcuts, hosts } = lan
     shortcuts.setMembers(isPermitted ? hosts : new Set())
     const onDetour = (mac: string): void => {
+      if (lan.privateNetwork?.needsGrant(mac as Mac) === false) return
       shortcuts.noteDetour(mac as Mac, this.now)
       this.#updateDeadline(lan)
     }
     fabric.shortcuts.onDetour = isPermitted ? onDetour : null
+  }
+
+  #setMemberPorts(lan: Lan, ports: readonly MemberPort[] | undefined): void {
+    if (ports === undefined) {
+      lan.privateNetwork?.configure(new Set(), [])
+      lan.privateNetwork = lan.fabric.members = null
+      return
+    }
+    if (lan.privateNetwork !== null) return lan.privateNetwork.configure(lan.hosts, ports)
+    lan.privateNetwork = new LanMembers({
+      self: this.#self,
+      lan: lan.key,
+      trunks: this.#trunks,
+      noteFrame: (trunk) => this.#noteTrunkFrame(trunk),
+      suspectActive: () => this.#feed(lan, { kind: 'busy' })
+    })
+    const { members, table } = lan.privateNetwork
+    lan.fabric.members = table
+    lan.privateNetwork.configure(lan.hosts, ports)
+    members.ownGroups.set(this.#ownGroups, this.now)
+    members.setView(lan.report, this.now)
   }
 
   /** A trunk makes up for lost datagrams if one of its vLANs requires it. */
@@ -388,6 +456,7 @@ export class Lans {
       key,
       fabric,
       shortcuts: createShortcuts(this.#self, key, fabric.shortcuts, this.#trunks),
+      privateNetwork: null,
       drops,
       filter: null,
       senderTags: null,
@@ -464,6 +533,7 @@ export class Lans {
       case 'view':
         lan.report = { lan: lan.key, ...effect.view, ...(lan.wire !== null && { isWire: true }) }
         lan.shortcuts.setActive(effect.view.active, this.now)
+        lan.privateNetwork?.members.setView(effect.view, this.now)
         this.#events.changed(lan.report)
         return
       default:

@@ -30,7 +30,7 @@ export class Replication {
   /** Sends the frame at `at` to the distant sites of a vLAN. `source` is numbered as in the fabric. */
   send(lan: Lan, at: number, length: number, source: number): void {
     for (const site of lan.sites) {
-      const links = site.filter(({ trunk }) => ~trunk.index !== source)
+      const links = site.filter(({ trunk }) => ~trunk.index !== source && lan.fabric.floodsTo(trunk.index))
       const replicator = links.find(({ trunk, isReplicator }) => isReplicator && this.#answers(trunk))
       const others = links.filter((link) => link !== replicator)
       const isLong = length + trailerBytes(others.length) > maxFrameBytes

@@ -34,6 +34,7 @@ export function handleControl(
     switch (type) {
       case controlType.election:
       case controlType.shortcut:
+      case controlType.member:
       case controlType.cableEnd:
       case controlType.wire:
         passOn(item)

@@ -16,7 +16,13 @@ import { TagSpace } from './tags.ts'
 import type { TrunkContext, TrunkServices } from './trunk-context.ts'
 import { TrunkFec } from './trunk-fec.ts'
 import { TrunkSession } from '../crypto/trunk-session.ts'
-import { type PathCandidate, isIndirect, isOwnBackup, isEnclosed } from '#frame/paths/path-candidate.ts'
+import {
+  type PathCandidate,
+  isAnswering,
+  isIndirect,
+  isOwnBackup,
+  isEnclosed
+} from '#frame/paths/path-candidate.ts'
 import { type FoundPath, UnderlayPaths } from '#frame/paths/underlay-paths.ts'
 import { randomNonce } from '../crypto/nonce.ts'
 
@@ -35,6 +41,8 @@ export interface TrunkEnvironment extends TrunkServices {
   changed(trunk: Trunk, up: boolean, fresh: boolean): void
   /** {@link Trunk.needsSearch} changed. */
   searchChanged(trunk: Trunk): void
+  /** {@link Trunk.isAnswering} or {@link Trunk.isOverdue} changed. */
+  answersChanged(trunk: Trunk): void
   /** {@link Trunk.baseRoundTripMs} changed. */
   delayChanged(trunk: Trunk): void
   /** When the stall-compensated clock last left out a stall, by that clock. */
@@ -74,6 +82,10 @@ export class Trunk implements FrameSink, TrunkContext {
   /** The hosts at the peer's site; null: the peer has not reported them. */
   neighbours: ReadonlySet<HostKey> | null = null
   up = false
+  /** Whether its path has answered the last probe. */
+  isAnswering = false
+  /** Whether the answer is late to a probe that has followed a frame. */
+  isOverdue = false
   /** Whether it has a direct path, without a relay. */
   direct = false
   /** Whether the daemon should look for further paths. */
@@ -435,8 +447,12 @@ export class Trunk implements FrameSink, TrunkContext {
     this.direct = up && this.paths.current !== null && !isIndirect(this.paths.current)
     const neededSearch = this.needsSearch
     this.needsSearch = !up || this.paths.needsSearch
+    const { isAnswering: wasAnswering, isOverdue: wasOverdue } = this
+    this.isAnswering = up && isAnswering(this.paths.current)
+    this.isOverdue = up && this.paths.isCheckOverdue
     if (up === this.up) {
       if (this.needsSearch !== neededSearch) this.env.searchChanged(this)
+      if (this.isAnswering !== wasAnswering || this.isOverdue !== wasOverdue) this.env.answersChanged(this)
       return
     }
     this.up = up

@@ -50,6 +50,7 @@ export interface TrunkEvents {
   refused(peer: HostKey): void
   changed(trunk: Trunk, up: boolean, fresh: boolean): void
   searchChanged(trunk: Trunk): void
+  answersChanged(trunk: Trunk): void
   delayChanged(trunk: Trunk): void
   sessionNeeded(peer: HostKey): void
   trunkUsed(peer: HostKey): void
@@ -370,6 +371,10 @@ export class Trunks implements TrunkEnvironment {
 
   searchChanged(trunk: Trunk): void {
     this.#events.searchChanged(trunk)
+  }
+
+  answersChanged(trunk: Trunk): void {
+    this.#events.answersChanged(trunk)
   }
 
   delayChanged(trunk: Trunk): void {
