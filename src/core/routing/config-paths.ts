@@ -51,8 +51,6 @@ export const startedPath = '/run/violin/started'
 export const settledPath = '/run/violin/settled'
 /** Exists in a machine whose clock was stepped by a fault. It is older than each time to which the clock was set. */
 export const steppedPath = '/run/violin-clock-stepped'
-/** The last report of the watcher of the machine's program (core/status/program.ts). */
-export const programStatePath = '/run/violin/program.state'
 /** The process id of the command in the machine of `violin one-off`. */
 export const oneOffPidPath = '/run/violin/one-off.pid'
 /** The agent of a virtual machine passes the lines of this pipe to the slice. */

@@ -64,7 +64,7 @@ export function stabilityOf(
   return waitedMs < patienceMs ? 'waiting' : 'failing'
 }
 
-/** Reads a line of slice/machines/program.sh, such as `restarting 1 0`; null: it is not valid. */
+/** Reads a line of process/services/watcher.sh, such as `restarting 1 0`; null: it is not valid. */
 export function parseProgramReport(line: string): ProgramReport | null {
   const [, word, status, restarts] = /^(\w+) (-|\d{1,3}) (\d{1,9})\s*$/.exec(line) ?? []
   const state = programStates.find((one) => one === word)

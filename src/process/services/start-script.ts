@@ -19,6 +19,7 @@ import { outputPipe } from '#core/run/machine-output.ts'
 import { provenSeconds } from '#core/status/program.ts'
 import { readShellFile } from '../shell-file.ts'
 import { followFrrLogs, loggedFrrStart } from './frr-start.ts'
+import { watcherFunctions } from './watcher.ts'
 
 /** Size of the machine's log, for `logread`. */
 const logKiB = 256
@@ -77,5 +78,6 @@ function clickStart(program: string): string[] {
     proven_seconds: provenSeconds,
     max_failures: maxClickFailures
   })
-  return [script]
+  // The router forwards nothing during a pause.
+  return [watcherFunctions({ name: 'click', respawn: 'always', maxPauseSeconds: 1 }), script]
 }

@@ -1,6 +1,6 @@
 /** Generates the scripts that start and stop the watched program of a machine, for all drivers. */
 import { quote, withVariables } from '#core/base/shell.ts'
-import { programStatePath as statePath, reportsPath } from '#core/routing/config-paths.ts'
+import { reportsPath } from '#core/routing/config-paths.ts'
 import { outputPipe } from '#core/run/machine-output.ts'
 import { isNamespace } from '#core/spec/drivers.ts'
 import { respawnOf } from '#core/spec/programs.ts'
@@ -8,6 +8,7 @@ import { isOneOff, isService, stopGraceMs } from '#core/spec/service-words.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsOf } from '#images/layout.ts'
+import { pollMs, watcherFunctions, watcherPath } from '#process/services/watcher.ts'
 import { readShellFile } from '#process/shell-file.ts'
 import { threadHolderFile } from './hold-threads.ts'
 import { launchFunction } from './launch.ts'
@@ -15,20 +16,16 @@ import { nameServerFile } from './name-server.ts'
 
 /** Time for the program to react to a fault. */
 export const faultMs = 10_000
-/** The pause before a restart doubles from one second up to this, and is reset by a run of {@link stableSeconds}. */
+/** Longest pause before a restart. */
 const maxPauseSeconds = 30
-const stableSeconds = 10
 /** A program that ends within this time after its start has failed. */
 const earlyEndMs = 300
-const pollMs = 100
 
-export const pidPath = '/run/violin/program.pid'
+export const pidPath: string = watcherPath('program', 'pid')
 /** Exists while the program is to stay paused. */
-export const pausedPath = '/run/violin/program.paused'
+export const pausedPath: string = watcherPath('program', 'paused')
 /** The ids of the processes that hold the paused program. */
 const holdersPath = '/run/violin/program.holders'
-/** Empty during the start, then perhaps `judged`, and at last `stopped`. */
-const phasePath = '/run/violin/program.phase'
 
 /** Returns the path of {@link programScript} in a machine. */
 export function programScriptPath(entity: Pick<SpecEntity, 'driver'>): string {
@@ -48,29 +45,24 @@ export function judgedCommand(entity: Pick<SpecEntity, 'driver'>): string[] {
 /** Returns a shell script: without an argument it starts the program, and with `stop` it stops the program. */
 export function programScript(entity: SpecEntity, program: ImageProgram): string {
   const tools = toolsOf(entity)
+  const watcher = watcherFunctions({
+    name: 'program',
+    respawn: respawnOf(entity.container),
+    maxPauseSeconds,
+    maxRestarts: entity.container?.service?.maxRestarts,
+    start: isService(entity) ? (entity.starts ?? 0) : undefined,
+    tools,
+    reports: reportsPath
+  })
   const script = withVariables(readShellFile('program.sh', import.meta.url), {
-    violin_tools: tools,
     violin_folder: program.folder,
-    violin_start: isService(entity) ? (entity.starts ?? 0) : '',
-    violin_end_file: '/var/lib/violin/program.ended',
     violin_stop_signal: program.stopSignal,
-    violin_respawn: respawnOf(entity.container),
-    violin_max_restarts: entity.container?.service?.maxRestarts ?? '',
     violin_output: outputPipe('program'),
-    violin_pid_file: pidPath,
-    violin_state_file: statePath,
-    violin_phase_file: phasePath,
-    violin_paused_file: pausedPath,
     violin_holder: threadHolderFile(entity).path,
     violin_holders_file: holdersPath,
     violin_signalled_file: '/run/violin/program.signalled',
-    violin_killed_file: '/run/violin/program.killed',
-    violin_reports: reportsPath,
-    violin_stable_seconds: stableSeconds,
-    violin_max_pause_seconds: maxPauseSeconds,
     violin_stop_polls: faultMs / pollMs,
     violin_grace_polls: Math.ceil(stopGraceMs(entity) / pollMs),
-    violin_poll_us: pollMs * 1_000,
     violin_early_end_us: earlyEndMs * 1_000
   })
   const lines = [
@@ -80,6 +72,7 @@ export function programScript(entity: SpecEntity, program: ImageProgram): string
       ? `exec_program() { exec ${tools}/sleep ${2 ** 31 - 1}; }`
       : `exec_program() { launch ${program.argv.map(quote).join(' ')}; }`,
     ['prepare() { :', ...settingLines(entity), ...nameServerLines(entity, program), '}'].join('\n'),
+    watcher,
     script
   ]
   return `${lines.join('\n')}\n`

@@ -1,42 +1,17 @@
 # Without an argument, starts the program of a machine and its watcher. With `stop`, stops it. `pause`, `kill` and `resume` are the
-# actions of `violin fault`. program-script.ts defines the functions `exec_program` and `prepare`.
+# actions of `violin fault`. program-script.ts adds the functions `exec_program` and `prepare`, and those of watcher.sh.
 #
 # The program inherits each variable that its image exports. The prefix `violin_` keeps this script from changing one.
 # shellcheck shell=dash
-: "${violin_tools:?}" "${violin_folder?}" "${violin_start?}" "${violin_end_file:?}" "${violin_stop_signal:?}" "${violin_respawn:?}"
-: "${violin_output:?}" "${violin_pid_file:?}" "${violin_state_file:?}" "${violin_phase_file:?}" "${violin_reports:?}"
-: "${violin_stable_seconds:?}" "${violin_max_pause_seconds:?}" "${violin_paused_file:?}" "${violin_killed_file:?}"
-: "${violin_max_restarts?}" "${violin_stop_polls:?}" "${violin_grace_polls:?}" "${violin_poll_us:?}" "${violin_early_end_us:?}"
+: "${violin_tools:?}" "${violin_folder?}" "${violin_start?}" "${violin_stop_signal:?}" "${violin_output:?}"
+: "${violin_pid_file:?}" "${violin_state_file:?}" "${violin_phase_file:?}" "${violin_paused_file:?}" "${violin_killed_file:?}"
+: "${violin_stop_polls:?}" "${violin_grace_polls:?}" "${violin_poll_us:?}" "${violin_early_end_us:?}"
 : "${violin_holder:?}" "${violin_holders_file:?}" "${violin_signalled_file:?}"
 
-# Overwrites the file in place, which also works on a full disk.
-report() {
-  printf '%-31s\n' "$1 $violin_status $violin_restarts" 1<>"$violin_state_file"
-  [ ! -p "$violin_reports" ] || echo "program $1 $violin_status $violin_restarts" >"$violin_reports"
-}
+run_program() { "$violin_tools/setsid" "$violin_tools/start-stop-daemon" -S -m -p "$violin_pid_file" -x "$0" -- launch; }
 
-is_stopped() {
-  [ -e "$violin_phase_file" ] || return 0
-  read -r violin_phase <"$violin_phase_file"
-  [ "$violin_phase" = stopped ]
-}
-
-# Unlike the date, this time never jumps.
-read_clock() { IFS=. read -r violin_now _ </proc/uptime; }
-
-has_fault() { [ -e "$violin_killed_file" ] || [ -e "$violin_paused_file" ]; }
-
-# Delays the next start of the program until `resume`.
-wait_for_resume() {
-  violin_reported=
-  while has_fault && ! is_stopped; do
-    violin_fault=paused
-    [ ! -e "$violin_killed_file" ] || violin_fault=killed
-    [ "$violin_fault" = "$violin_reported" ] || report "$violin_fault"
-    violin_reported=$violin_fault
-    "$violin_tools/usleep" "$violin_poll_us"
-  done
-}
+# A container ends with all its processes.
+after_end() { [ -z "$violin_start" ] || id=$1 signal_all KILL; }
 
 # Prints the limit of file locks that marks the program. Linux ignores this limit, and all descendants inherit it, even a
 # daemon that has left its parent and its session. It differs from this shell's limit, because machines can be nested.
@@ -72,6 +47,7 @@ list_processes() {
 signal_all() { kill -s "$1" $(list_processes X) 2>/dev/null; }
 
 read_state() {
+  # shellcheck disable=SC2034 # `report` reads them.
   read -r state violin_status violin_restarts <"$violin_state_file"
   read -r id <"$violin_pid_file"
 }
@@ -79,6 +55,7 @@ read_state() {
 # Repeats the function $1 until it succeeds, because the program may be forking, ending or starting meanwhile.
 repeat() {
   read_clock
+  # shellcheck disable=SC2154 # `read_clock` sets it.
   end=$((violin_now + violin_stop_polls * violin_poll_us / 1000000))
   until read_state; "$1"; do
     read_clock
@@ -171,67 +148,6 @@ try_resume() {
   esac
 }
 
-starts_again() {
-  case $violin_respawn:$violin_status in
-    never:* | on-failure:0) return 1 ;;
-    on-failure:*) [ "$violin_restarts" != "$violin_max_restarts" ] ;;
-    # A user can end the program by SIGINT or SIGTERM. SIGKILL may be the kernel's, for lack of memory.
-    unless-ended:0 | unless-ended:130 | unless-ended:143) return 1 ;;
-  esac
-}
-
-# A service that has ended stays so after a move or a reboot, until its owner starts it again.
-has_ended_before() {
-  [ -n "$violin_start" ] && [ -e "$violin_end_file" ] &&
-    read -r violin_ended_start violin_status violin_restarts <"$violin_end_file" &&
-    [ "$violin_ended_start" = "$violin_start" ]
-}
-
-store_end() {
-  [ -n "$violin_start" ] && "$violin_tools/mkdir" -p "${violin_end_file%/*}" &&
-    echo "$violin_start $violin_status $violin_restarts" >"$violin_end_file" &&
-    "$violin_tools/sync" "$violin_end_file"
-}
-
-watch_program() {
-  if has_ended_before; then
-    report exited
-    return
-  fi
-  violin_status=-
-  violin_restarts=0
-  violin_pause=1
-  until wait_for_resume; is_stopped; do
-    report running
-    read_clock
-    violin_began=$violin_now
-    "$violin_tools/setsid" "$violin_tools/start-stop-daemon" -S -m -p "$violin_pid_file" -x "$0" -- launch
-    violin_status=$?
-    if is_stopped; then return; fi
-    read -r violin_id <"$violin_pid_file"
-    : >"$violin_pid_file"
-    [ ! -e "$violin_killed_file" ] || continue
-    # A container ends with all its processes.
-    [ -z "$violin_start" ] || id=$violin_id signal_all KILL
-    read_clock
-    [ $((violin_now - violin_began)) -lt "$violin_stable_seconds" ] || violin_pause=1
-    if ! starts_again; then
-      store_end
-      report exited
-      return
-    fi
-    report restarting
-    # Its children would keep its ports and locks.
-    [ -z "$violin_id" ] || kill -KILL "-$violin_id"
-    violin_slept=0
-    while [ $((violin_slept += 1)) -le "$violin_pause" ] && ! has_fault; do "$violin_tools/sleep" 1; done
-    # Until its start is judged, the program may only lack what `run:` or another machine prepares.
-    [ "$violin_respawn:$violin_phase" = unless-ended: ] ||
-      violin_pause=$((violin_pause * 2 < violin_max_pause_seconds ? violin_pause * 2 : violin_max_pause_seconds))
-    violin_restarts=$((violin_restarts + 1))
-  done
-}
-
 case $1 in
   launch)
     umask 022 && exec >>"$violin_output" 2>&1 </dev/null && cd "$violin_folder" || exit
@@ -302,9 +218,7 @@ umask 022
 # As in Docker, every user can listen on every port.
 echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
 prepare
-: >"$violin_pid_file"
-: >"$violin_state_file"
-: >"$violin_phase_file"
+clear_state
 ! has_fault || "$violin_tools/rm" -f "$violin_paused_file" "$violin_killed_file" "$violin_holders_file" "$violin_signalled_file"
 "$violin_tools/start-stop-daemon" -S -b -p "$violin_pid_file" -x "$0" -- watch || exit
 until read -r id <"$violin_pid_file" || has_ended; do "$violin_tools/usleep" 10000; done

@@ -95,6 +95,22 @@ for (const driver of testedDrivers) {
     await sh('test -e /crash; logread | grep -q "click: it ended"')
   })
 
+  test(`a click program restarts without its children, and apart from the command: ${driver}`, async (t) => {
+    removeAfter(t)
+    const script = '#!/bin/sh\nsleep 999 & echo $$ $! >/run/ids; echo started; wait'
+    writeFileSync(join(work, 'click'), script, { mode: 0o755 })
+    const click = 'files: { /click: click }, click: { program: /click, config: click }'
+    succeeded(await apply(`driver: ${driver}, image: tiny, command: sleep 998, ${click}`, 'routers'))
+    await home.violin('fault', 'kill', 'net/a')
+    const [parent, child] = (await sh('cat /run/ids')).split(' ')
+    await sh(`kill ${parent}`)
+    const read = () => home.violin('logs', 'net/a')
+    await until('a second start', read, (text) => /started\n[^]*started\n/.test(text))
+    await sh(`test ! -e /proc/${child}/exe`)
+    const { state, restarts } = (await machine())?.program ?? {}
+    assert.deepEqual([state, restarts], ['killed', 0])
+  })
+
   test(`a command that keeps failing fails \`apply\`, and one that needs its run script does not: ${driver}`, async (t) => {
     removeAfter(t)
     const run = (script: string) =>

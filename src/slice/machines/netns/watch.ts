@@ -1,7 +1,7 @@
 /** Reads the state of a machine's program and disk from outside. */
 import { statfsSync } from 'node:fs'
 import { ignoring } from '#core/base/errors.ts'
-import { programStatePath } from '#core/routing/config-paths.ts'
+import { watcherPath } from '#process/services/watcher.ts'
 import { parseProgramReport } from '#core/status/program.ts'
 import type { MachineEvents } from '../contract.ts'
 import { leastFree } from '../full-disk.ts'
@@ -13,7 +13,7 @@ const diskEveryMs = 5_000
 const maxReportBytes = 64
 
 export function reportProgram(jail: Jail, events: MachineEvents): void {
-  const report = parseProgramReport(readEnd(jail, programStatePath, maxReportBytes))
+  const report = parseProgramReport(readEnd(jail, watcherPath('program', 'state'), maxReportBytes))
   if (report !== null) events.program(report)
 }
 
