@@ -6320,6 +6320,9 @@ components:
                           type: string
                           minLength: 1
                           maxLength: 32768
+                      tty:
+                        type: boolean
+                        const: true
                       dns:
                         maxItems: 256
                         type: array

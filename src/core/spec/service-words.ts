@@ -46,6 +46,7 @@ export interface ServiceSettings {
   readonly capAdd?: readonly string[]
   /** The variables whose names `env:` does not accept, each as `NAME=VALUE`. */
   readonly env?: readonly string[]
+  readonly tty?: true
   /** The servers for names outside of the VIOLIN; absent: those of the jetway to the Internet. */
   readonly dns?: readonly string[]
   readonly dnsSearch?: readonly string[]
@@ -171,6 +172,11 @@ export const serviceWords: Words<ServiceSettings> = {
       maxLength: specLimits.text
     }),
     brief: 'Variables whose names `env:` does not accept, each as NAME=VALUE',
+    format
+  },
+  tty: {
+    type: { kind: 'flag' },
+    brief: 'The program gets TERM=xterm, unless its image or `env:` sets TERM',
     format
   },
   dns: {

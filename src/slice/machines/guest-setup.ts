@@ -35,7 +35,8 @@ const containerPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/
 export function environmentOf(entity: SpecEntity, program: ImageProgram | null): Record<string, string> {
   const usual = isService(entity) ? containerPath : guestPath
   const PATH = entity.usr === 'host' ? `/usr/local/sbin:/usr/local/bin:${guestPath}:${hostUsrTools}` : usual
-  return { PATH, HOME: '/root', USER: 'root', TERM: 'xterm', ...program?.env, ...entity.env }
+  const ofService = isService(entity) && { HOSTNAME: entity.container?.hostname ?? entity.name }
+  return { PATH, HOME: '/root', USER: 'root', TERM: 'xterm', ...ofService, ...program?.env, ...entity.env }
 }
 
 /**

@@ -39,8 +39,9 @@ export function launchFunction(
   const declared = { ...program?.env, ...entity.env }
   const undeclared = (names: readonly string[]): string[] =>
     names.filter((name) => !Object.hasOwn(declared, name))
+  const hasTerm = hasTerminal || (isProgram && service?.tty === true)
   const surplus = undeclared(isService(entity) ? shellVariables : []).filter(
-    (name) => name !== 'TERM' || !hasTerminal
+    (name) => name !== 'TERM' || !hasTerm
   )
   const hasUsers = !isNamespace(entity) || entity.users === true
   const functions = withVariables(readShellFile('launch.sh', import.meta.url), {

@@ -52,8 +52,6 @@ export function withOneOff(project: Project, { services: [original = ''], oneOff
     command: oneOff.command.length > 0 ? oneOff.command : service.command,
     user: oneOff.user ?? service.user,
     environment: new Map([...service.environment, ...oneOff.variables]),
-    // Its session decides whether it has a terminal.
-    hasTty: false,
     respawn: 'never',
     replicas: 1,
     settings: { ...service.settings, oneOff: true, healthcheck: { test: [] }, stopSignal: 'KILL' },

@@ -149,7 +149,7 @@ class Conversion {
     const driver = this.#placing.driverOf(service, name)
     const memory = memoryOf(service, typeof driver === 'string' ? driver : driver.text)
     const { files, shared, volumes, tmpfs, readOnly, permissions } = this.#storage.wordsOf(service, name)
-    const env = this.#environmentOf(service, name)
+    const env = this.#environmentOf(service)
     const keeps = this.#keeps(service, name, Object.keys(volumes))
     const aliases = this.#aliasesOf(service, name)
     const machine: Parts<Machine> = {
@@ -214,17 +214,15 @@ class Conversion {
     return [...new Map(all.map((name) => [contentOf(name), name])).values()]
   }
 
-  #environmentOf(service: Service, machine: string): Record<string, string | Copied> {
+  #environmentOf(service: Service): Record<string, string | Copied> {
     const env = {
-      HOSTNAME: service.hostname ?? machine,
-      ...(service.hasTty && { TERM: 'xterm' }),
       ...Object.fromEntries([...service.environment].filter(([name]) => isVariableName(name))),
       ...service.extension.env?.entries
     }
     if (Object.keys(env).length > specLimits.env)
       this.#reader.refuse(
         service.path,
-        `${service.name} has over ${specLimits.env - 1} variables`,
+        `${service.name} has over ${specLimits.env} variables`,
         'remove those that it does not need'
       )
     return env

@@ -43,8 +43,6 @@ export interface Service {
   readonly hostname: string | undefined
   readonly containerName: string | undefined
   readonly environment: ReadonlyMap<string, string>
-  /** The program gets only the variable of a terminal. */
-  readonly hasTty: boolean
   readonly respawn: 'always' | 'on-failure' | 'never'
   /** Each has the place of the key of Compose from which it comes. */
   readonly settings: Parts<ServiceSettings>

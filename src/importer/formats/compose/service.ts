@@ -50,7 +50,6 @@ export function readService(reader: ComposeReader, name: string): Service {
     environment: readEnvironment(reader, path),
     respawn: readRestart(reader, path),
     settings: readSettings(reader, path),
-    hasTty: reader.flag([...path, 'tty']) === true,
     memoryMiB: readMemory(reader, path),
     replicas: readReplicas(reader, path),
     dependencies: readDependencies(reader, path),

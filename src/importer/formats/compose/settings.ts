@@ -24,6 +24,7 @@ export function readSettings(reader: ComposeReader, service: Path): Parts<Servic
       (path) => reader.text(path)?.toUpperCase().replace(/^SIG/, '') || undefined
     ),
     stopGrace: from('stop_grace_period', (path) => readDuration(reader, path)),
+    tty: reader.flag(at('tty')) || undefined,
     maxRestarts: readMaxRestarts(reader, service),
     ulimits: from('ulimits', (path) => readLimits(reader, path)),
     sysctls: from('sysctls', (path) =>

@@ -151,6 +151,7 @@ const configs = {
     Env: ['discovery.type=one', 'PATH=/bin:/usr/sbin:/usr/bin:/sbin:/bin']
   },
   checked: { Healthcheck: { Test: ['CMD-SHELL', 'test -e /tmp/up'], Interval: second, Retries: 6 } },
+  terminal: { Env: ['TERM=vt100', 'HOSTNAME=0.0.0.0'] },
   realtime: { StopSignal: 'SIGRTMIN+3' }
 }
 

@@ -389,14 +389,20 @@ ${idle}`
       await p.sees('a', 'stat -c %a /etc/conf /tool /run/secrets/key', '664 775 444')
     }
   },
-  '`tty:` sets TERM, but not for a one-off command without a terminal': {
+  '`tty:` sets TERM, but not for a command without a terminal': {
     services: { a: { tty: true, ...sh(`echo $$TERM >/log/all; ${idle}`) }, b: {} },
     async play(p) {
       await p.up()
       await p.sees('a', 'cat /log/all', 'xterm')
       await p.once(['a', 'sh', '-c', 'echo ${TERM-unset}'], '0 unset')
+      await p.sees('a', 'echo ${TERM-unset}', 'unset')
     }
   },
+  '`tty:` and `hostname:` leave the variables of the image': observing(
+    { image: 'violin-terminal:test', tty: true, hostname: 'own' },
+    'echo $TERM $HOSTNAME',
+    'vt100 0.0.0.0'
+  ),
   'a missing program fails': {
     services: { job: { command: ['absent'] }, app: afterJob },
     play: (p) => p.upFails()
