@@ -6206,6 +6206,17 @@ components:
                     type: string
                     minLength: 1
                     maxLength: 4096
+                  readyLimitSeconds:
+                    type: integer
+                    minimum: 1
+                    maximum: 3600
+                  afterReady:
+                    maxItems: 256
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 4096
                   respawn:
                     type: string
                     enum:

@@ -74,6 +74,8 @@ export interface ForeignCommand {
   readonly role?: 'setting' | 'exec'
   /** The program and its arguments, if the tool runs it without a shell. */
   readonly words?: readonly string[]
+  /** Makes it a health check, which repeats for at most this time. The later commands wait for it. */
+  readonly checkSeconds?: number
   /** The address that it adds, if the tool and not the lab chooses it. */
   readonly chosenAddress?: string
 }

@@ -8,7 +8,7 @@ import {
   healthAfter,
   healthAtStart,
   nextAttempt,
-  readyTimings,
+  probeTimings,
   type Timings,
   timingsOf
 } from '#core/status/health.ts'
@@ -20,7 +20,7 @@ import { launchCommand } from './machines/launch.ts'
 
 const maxOutputLength = 200
 /** Pause after an attempt that says nothing about the program. */
-const retryMs = 500
+export const retryMs = 500
 
 export interface Check {
   readonly argv: readonly string[]
@@ -29,9 +29,12 @@ export interface Check {
 
 /** Returns null for a machine without `ready:`, and for one that has no sessions. */
 export function readyCheckOf(entity: SpecEntity): Check | null {
-  const line = entity.container?.ready
+  const { ready: line, readyLimitSeconds } = entity.container ?? {}
   if (line === undefined || entity.seed === 'none') return null
-  return { argv: withShortOutput(entity, 'ready', ['/bin/sh', '-c', line]), timings: readyTimings }
+  return {
+    argv: withShortOutput(entity, 'ready', ['/bin/sh', '-c', line]),
+    timings: probeTimings(readyLimitSeconds)
+  }
 }
 
 /** `program`: the result of `imageProgram`. Returns null unless the machine is a service with a check. */
@@ -50,11 +53,7 @@ export function healthCheckOf(entity: SpecEntity, program: ImageProgram | null):
 export function imageCheckOf(entity: SpecEntity, health: NonNullable<ImageProgram['health']>): Check {
   return {
     argv: withShortOutput(entity, 'image', health.argv),
-    timings: {
-      ...readyTimings,
-      timeoutMs: health.timeoutSeconds * 1_000,
-      probingMs: health.limitSeconds * 1_000
-    }
+    timings: { ...probeTimings(health.limitSeconds), timeoutMs: health.timeoutSeconds * 1_000 }
   }
 }
 

@@ -67,7 +67,8 @@ import {
   type Machine,
   type MachineEvents,
   type MachineSetup,
-  type StartMachine
+  type StartMachine,
+  warningsFrom
 } from './machines/contract.ts'
 import { volumesOf } from '#core/spec/volumes.ts'
 import { findBinds, takeSharedFolder, volumeEntry } from './machines/volumes.ts'
@@ -684,7 +685,14 @@ export class Entities {
       run: (argv, signal) => runCheck(entry, this.hold, argv, signal),
       hasMoved: () => hasMovedHere(moved, entry.name),
       onWaiting: (reason) => this.#handleState(entry, current(), 'booting', reason),
-      onReady: () => this.#handleState(entry, current(), 'running', '', current().warnings),
+      onReady: (warnings) =>
+        this.#handleState(
+          entry,
+          current(),
+          'running',
+          '',
+          warningsFrom([...current().warnings, ...warnings].join('\n'))
+        ),
       onProgramFailure: () => this.#handleFailingProgram(entry, current()),
       onMoveFailure: (reason) => this.#handleScriptFailure(entry, current(), reason)
     })

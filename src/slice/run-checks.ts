@@ -8,7 +8,7 @@ import { type Check, CheckLoop, type CheckLoopParts, healthCheckOf, readyCheckOf
 import type { SliceEntity } from './contract.ts'
 import { watchedProgram } from './machines/watched-program.ts'
 import type { RunHealth } from './run-health.ts'
-import { awaitImageHealth, awaitStability } from './start-checks.ts'
+import { awaitImageHealth, awaitStability, runAfterReady } from './start-checks.ts'
 
 /** After this time, the reason of a machine quotes its check of `ready:`. Hosts sign each new reason, so only once. */
 const slowReadyMs = 10_000
@@ -23,7 +23,7 @@ export interface RunChecksParts extends Pick<CheckLoopParts, 'run'> {
   readonly pollProgram: () => void
   readonly hasMoved: () => boolean
   readonly onWaiting: (reason: string) => void
-  readonly onReady: () => void
+  readonly onReady: (warnings: readonly string[]) => void
   /** The program has failed for good or keeps failing, so only a user can still make the machine ready. */
   readonly onProgramFailure: () => void
   readonly onMoveFailure: (reason: string) => void
@@ -46,7 +46,7 @@ export class RunChecks {
     const { spec, program, health, run } = parts
     const loopOf = (check: Check | null, onResult: CheckLoopParts['onResult']): CheckLoop | null =>
       check && new CheckLoop(check, { env: spec.env, run, onResult })
-    this.#ready = loopOf(readyCheckOf(spec), (result, output) => this.#handleReady(result, output))
+    this.#ready = loopOf(readyCheckOf(spec), (...result) => this.#handleReady(...result))
     this.#service = loopOf(healthCheckOf(spec, isService(spec) ? program() : null), (result, output) =>
       health.setCheck(result, output)
     )
@@ -97,14 +97,14 @@ export class RunChecks {
     this.#service?.stop()
   }
 
-  #handleReady({ isPending, beganAt }: Health, output: string): void {
-    const { health, hasMoved, onReady, onWaiting, onProgramFailure, onMoveFailure } = this.#parts
+  #handleReady({ isPending, beganAt }: Health, output: string, isPassed: boolean): void {
+    const { spec, health, hasMoved, onWaiting, onProgramFailure, onMoveFailure } = this.#parts
     const waitedMs = performance.now() - beganAt
     const quoted = output === '' ? '' : `: ${output}`
-    if (!isPending) {
-      this.#isReady = true
-      onReady()
-    } else if (health.report?.state === 'exited' && health.report.exitStatus !== 0) onProgramFailure()
+    const mustPass = spec.container?.readyLimitSeconds === undefined
+    if (!isPending) void this.#finishStart(isPassed ? [] : [`its \`ready:\` check fails${quoted}`])
+    else if (mustPass && health.report?.state === 'exited' && health.report.exitStatus !== 0)
+      onProgramFailure()
     else if (waitedMs > movedReadyMs && hasMoved()) {
       this.stop()
       onMoveFailure(`ready did not end in ${movedReadyMs / 1_000} s${quoted}`)
@@ -112,5 +112,14 @@ export class RunChecks {
       this.#isQuoted = true
       onWaiting(readyNotice + quoted)
     }
+  }
+
+  async #finishStart(warnings: readonly string[]): Promise<void> {
+    const { spec, run, onReady } = this.#parts
+    const stopped = this.#stopped.signal
+    const failures = await runAfterReady({ spec, run, stopped })
+    if (stopped.aborted) return
+    this.#isReady = true
+    onReady([...warnings, ...failures])
   }
 }

@@ -1,10 +1,13 @@
-/** Runs the checks between the scripts of a machine's start, for all drivers. */
+/** Runs the checks between the scripts of a machine's start, and the commands that end it, for all drivers. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { reasonOf } from '#core/base/errors.ts'
+import { outputPipe } from '#core/run/machine-output.ts'
 import { respawnOf } from '#core/spec/programs.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { hasEnded, type ProgramReport, provenSeconds, stabilityOf } from '#core/status/program.ts'
 import type { ImageProgram } from '#images/container/program.ts'
-import { CheckLoop, type CheckLoopParts, imageCheckOf } from './checks.ts'
+import { toolsOf } from '#images/layout.ts'
+import { CheckLoop, type CheckLoopParts, imageCheckOf, retryMs } from './checks.ts'
 import { judgedCommand } from './machines/program-script.ts'
 
 export interface StartCheckParts extends Pick<CheckLoopParts, 'run'> {
@@ -58,4 +61,27 @@ export async function awaitStability(
   }
   // The start of a stopped machine must not continue.
   await new Promise(() => undefined)
+}
+
+/** Runs the commands of `afterReady:` in their order, with their output in the log. Returns a warning for each failed one. */
+export async function runAfterReady({
+  spec,
+  run,
+  stopped
+}: Omit<StartCheckParts, 'readReport'>): Promise<string[]> {
+  const script = `exec /bin/sh -c "$0" >>${outputPipe('script')} 2>&1 </dev/null`
+  const failureOf = async (line: string): Promise<string | null> => {
+    while (!stopped.aborted) {
+      const result = await run([`${toolsOf(spec)}/sh`, '-c', script, line], stopped)
+      if (result !== null) return result.status === 0 ? null : `ended with status ${result.status}`
+      await sleep(retryMs, undefined, { ref: false })
+    }
+    return null
+  }
+  const warnings: string[] = []
+  for (const line of spec.container?.afterReady ?? []) {
+    const failure = await failureOf(line).catch((error: unknown) => `did not run (${reasonOf(error)})`)
+    if (failure !== null) warnings.push(`a command ${failure}: ${line.replaceAll('\n', ' ')}`)
+  }
+  return warnings
 }

@@ -222,6 +222,9 @@ function readContainer(
       `the image ${image} has no program to which \`${word}:\` applies`,
       'add `command:`'
     )
+  const ofReady = (['readyLimit', 'afterReady'] as const).find((key) => key in entity)
+  if (ofReady !== undefined && container.ready === undefined)
+    throw source.errorAt([...path, ofReady], `\`${ofReady}:\` needs a check`, 'add `ready:`')
   if (container.boot !== undefined && ownImages.has(image))
     throw source.errorAt(
       [...path, 'boot'],

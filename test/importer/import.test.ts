@@ -607,6 +607,27 @@ topology:
     ])
   })
 
+  it('writes a health check as `ready:`, with the commands of the stage `healthy` after it', () => {
+    const text = `name: x
+topology:
+  nodes:
+    a:
+      kind: linux
+      exec: [echo first]
+      healthcheck: { test: [CMD-SHELL, test -e up], interval: 2, timeout: 5 }
+      stages: { healthy: { exec: [{ command: "echo 'a b'" }] } }
+`
+    const { scripts, topology } = imported((all) =>
+      readContainerlab(text, 'x.clab.yml', folderOf({}), all, {})
+    )
+    assert.equal(commandsOf(scripts['lab.files/a/startup.sh']), 'run echo first\n')
+    assert.deepEqual(topology.entities[0]?.container, {
+      ready: "cd /; timeout 5 sh -c 'test -e up'",
+      readyLimitSeconds: 6,
+      afterReady: ["cd /; echo 'a b'"]
+    })
+  })
+
   it('keeps variables, files of variables, kernel settings and the start order', () => {
     const text = `name: x
 topology:

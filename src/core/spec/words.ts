@@ -30,7 +30,7 @@ const maxAnycast = 8
 
 /** Maximum number of processors of a `qemu` machine. */
 export const maxCpus = 64
-/** Longest `wait:` of a machine. */
+/** Longest `wait:` and `readyLimit:` of a machine. */
 export const maxWaitSeconds = 3_600
 
 const text = (...forms: ((text: string) => boolean)[]) =>
@@ -378,7 +378,8 @@ export function isContainerUser(user: string): boolean {
   return /^[\w.-]{1,32}(:[\w.-]{1,32})?$/.test(user)
 }
 
-const maxReadyLength = 4_096
+const maxCommandLength = 4_096
+const maxCommands = 256
 export const maxVolumes = 64
 /** Limit of `readonly:` and of `permissions:`. */
 const maxPaths = 256
@@ -423,7 +424,13 @@ const permissionWords: Words<Permissions> = {
 }
 
 function isCommandLine(line: string): boolean {
-  return line.trim() !== '' && !line.includes('\0') && line.length <= maxReadyLength
+  return line.trim() !== '' && !line.includes('\0') && line.length <= maxCommandLength
+}
+
+const commandLine = {
+  ...text(isCommandLine),
+  hint: `is not a command of up to ${maxCommandLength} characters`,
+  maxLength: maxCommandLength
 }
 
 /** How the watched program of a machine starts, mostly with the words of Docker Compose. Each change restarts the machine. */
@@ -439,6 +446,10 @@ export interface ContainerSettings {
   readonly permissions?: Readonly<Record<string, Permissions>>
   /** A line for /bin/sh. */
   readonly ready?: string
+  /** Absent: the start waits until `ready` succeeds. */
+  readonly readyLimitSeconds?: number
+  /** Lines for /bin/sh. */
+  readonly afterReady?: readonly string[]
   /** Absent: the program of an image runs once, and that of the topology restarts after a failure. */
   readonly respawn?: 'always' | 'on-failure' | 'never'
   /** The topology names a program for an image that is no container image. Without this, such a program is ignored. */
@@ -521,13 +532,20 @@ export const containerWords: Words<ContainerSettings> = {
     format: recordFormats.volumes
   },
   ready: {
-    type: {
-      ...text(isCommandLine),
-      hint: `is not a command of up to ${maxReadyLength} characters`,
-      maxLength: maxReadyLength
-    },
+    type: commandLine,
     brief: 'A shell command that succeeds when the machine is ready. `up` and `after:` wait for it',
     format: recordFormats.watchedPrograms
+  },
+  readyLimitSeconds: {
+    key: 'readyLimit',
+    type: { kind: 'seconds', min: 1, max: maxWaitSeconds },
+    brief: 'Time after which the machine runs with a warning if `ready:` still fails, such as 60s',
+    format: recordFormats.services
+  },
+  afterReady: {
+    type: { kind: 'list', of: commandLine, max: maxCommands },
+    brief: 'Shell commands that run once after the wait for `ready:`. A failure is a warning',
+    format: recordFormats.services
   },
   respawn: {
     type: choice(['always', 'on-failure', 'never']),

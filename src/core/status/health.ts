@@ -31,19 +31,22 @@ export interface Attempt {
   readonly isProbe: boolean
 }
 
+const usualTimeoutMs = 30_000
 const minProbePauseMs = 300
 const maxProbePauseMs = 2_000
 /** The check of an image may not fit the command of the service, and then never succeeds. */
 const imageProbingMs = 30_000
 
-/** `ready:` has only probes. */
-export const readyTimings: Timings = {
-  intervalMs: Infinity,
-  timeoutMs: 30_000,
-  startPeriodMs: 0,
-  startIntervalMs: Infinity,
-  retries: 1,
-  probingMs: Infinity
+/** Returns the timings of a check that has only probes, as `ready:` does. Without a limit, they continue until one succeeds. */
+export function probeTimings(limitSeconds?: number): Timings {
+  return {
+    intervalMs: Infinity,
+    timeoutMs: Math.max(usualTimeoutMs, (limitSeconds ?? 0) * 1_000),
+    startPeriodMs: 0,
+    startIntervalMs: Infinity,
+    retries: 1,
+    probingMs: (limitSeconds ?? Infinity) * 1_000
+  }
 }
 
 /** As in Docker, a time of 0 counts as absent. */
@@ -52,7 +55,7 @@ export function timingsOf(own: HealthSettings, ofImage: HealthSettings): Timings
     parseDurationMs(own[key] ?? '') || parseDurationMs(ofImage[key] ?? '') || null
   return {
     intervalMs: ms('interval') ?? 30_000,
-    timeoutMs: ms('timeout') ?? 30_000,
+    timeoutMs: ms('timeout') ?? usualTimeoutMs,
     startPeriodMs: ms('startPeriod') ?? 0,
     startIntervalMs: ms('startInterval') ?? 5_000,
     retries: own.retries ?? ofImage.retries ?? 3,

@@ -1,9 +1,16 @@
 /** Writes the start-up script of a node. It runs the commands of the lab unchanged, by the rules of the lab's tool. */
 import { quote, withoutComments } from '#core/base/shell.ts'
 import { labFunctionsPath } from '#core/spec/stored-files.ts'
-import type { ForeignFile, ForeignNode, LabTool, Notes, Place } from '../foreign.ts'
+import {
+  type ForeignCommand,
+  type ForeignFile,
+  type ForeignNode,
+  type LabTool,
+  Notes,
+  type Place
+} from '../foreign.ts'
 import { withFrrStart } from '../services/frr-order.ts'
-import { healthScript, healthTool, hereDocument, toolsFolder } from '../startup/lab-functions.ts'
+import { hereDocument, toolsFolder } from '../startup/lab-functions.ts'
 import { shutdownPath } from '#core/files/lab-paths.ts'
 import { macLines } from '../network/mac.ts'
 import type { Node } from '../node.ts'
@@ -32,16 +39,8 @@ export function labScript(
   const settings = node.commands.lines.flatMap(({ text, role, address }) =>
     role === 'setting' && (address === null || !assigned.has(address)) ? [text] : []
   )
-  const tools: Tools = node.image === null ? toolsOf(node, tool, notes) : new Map()
-  const needsIfconfig =
-    node.image === null && codeOf(commands).some((text) => /\bifconfig\s/.test(text) && text.includes('/'))
-  const isTool = (program: string): boolean => tools.has(program) || (needsIfconfig && program === 'ifconfig')
-  const programs = commands.flatMap(({ words = [] }) => {
-    const [program, ...rest] = withoutAddressRace(words, node.frr)
-    return program === undefined
-      ? []
-      : [[isTool(program) ? pathOf(program) : program, ...rest].map(asWord).join(' ')]
-  })
+  const tools = ownToolsOf(node, tool, notes)
+  const programs = programLines(node, tools, splitAtCheck(commands).before)
   const lines = [
     ...settings.map((line) => (/^(?:ip|sysctl) /.test(line) ? `run ${line}` : line)),
     ...(programs.length === 0 ? [] : [countPrograms, ...programs.map((line) => `run ${line}`)])
@@ -54,17 +53,59 @@ export function labScript(
     ...(programsMiB === null ? [] : limitLines(node, programsMiB)),
     ...nameLines(node),
     ...(disablesIpv6 ? [disableIpv6] : []),
-    ...[...tools].flatMap(([name, lines]) => hereDocument(`tool ${name}`, lines)),
-    ...(commands.some(({ words }) => words?.[0] === healthTool)
-      ? hereDocument(`tool ${healthTool}`, healthScript)
-      : []),
-    ...(needsIfconfig ? ['ifconfig_tool'] : []),
+    ...[...tools.scripts].flatMap(([name, lines]) => hereDocument(`tool ${name}`, lines)),
+    ...(tools.hasIfconfig ? ['ifconfig_tool'] : []),
     ...macLines(node, !disablesIpv6 && usesIpv6(node)).map((line) => `run ${line}`),
     ...ordered.toSpliced(afterSettings, 0, ...startCommandLines(node, tool)),
     ...(scripts.length === 0 ? [] : [...scripts, 'scripts']),
     // Other tools ignore the status of a script. In VIOLIN, a script that fails is a failed boot.
     'true'
   ]
+}
+
+/** Returns the words for the health check of a node, and for the commands that wait for it. */
+export function readyWords(node: Node, tool: LabTool): Record<string, unknown> {
+  const { check, after } = splitAtCheck(node.foreign.commands)
+  if (check === undefined) return {}
+  const lines = programLines(node, ownToolsOf(node, tool, new Notes()), [check, ...after])
+  // Without a container image, the sessions of a virtual machine begin in /root.
+  const [ready, ...afterReady] = node.image === null ? lines.map((line) => `cd /; ${line}`) : lines
+  return { ready, readyLimit: `${check.checkSeconds}s`, ...(afterReady.length > 0 && { afterReady }) }
+}
+
+function splitAtCheck(commands: readonly ForeignCommand[]) {
+  const index = commands.findIndex(({ checkSeconds }) => checkSeconds !== undefined)
+  const end = index < 0 ? commands.length : index
+  return { before: commands.slice(0, end), check: commands[end], after: commands.slice(end + 1) }
+}
+
+/** The programs that the script of a node installs in place of those of its image. */
+interface OwnTools {
+  readonly scripts: Tools
+  readonly hasIfconfig: boolean
+}
+
+function ownToolsOf(node: Node, tool: LabTool, notes: Notes): OwnTools {
+  if (node.image !== null) return { scripts: new Map(), hasIfconfig: false }
+  const hasIfconfig = codeOf(node.foreign.commands).some(
+    (text) => /\bifconfig\s/.test(text) && text.includes('/')
+  )
+  return { scripts: toolsOf(node, tool, notes), hasIfconfig }
+}
+
+/** Returns a line for each command that runs without a shell. */
+function programLines(
+  { frr }: Node,
+  { scripts, hasIfconfig }: OwnTools,
+  commands: readonly ForeignCommand[]
+): string[] {
+  const isTool = (program: string): boolean => scripts.has(program) || (hasIfconfig && program === 'ifconfig')
+  return commands.flatMap(({ words = [] }) => {
+    const [program, ...rest] = withoutAddressRace(words, frr)
+    return program === undefined
+      ? []
+      : [[isTool(program) ? pathOf(program) : program, ...rest].map(asWord).join(' ')]
+  })
 }
 
 /** Returns the commands that move all programs of a virtual machine into a control group. */

@@ -35,7 +35,7 @@ import {
   noteOutsideLinks,
   portNetwork
 } from '../network/real-network.ts'
-import { execPlaces, labScript, usesIpv6 } from './script.ts'
+import { execPlaces, labScript, readyWords, usesIpv6 } from './script.ts'
 import {
   startsServicesLater,
   isBashScript,
@@ -298,6 +298,7 @@ function entitiesOf(
       ...mountWords(node.foreign, draft.options.mounts),
       ...(draft.options.isInSync === true && writesToBind(node) && { restart: 'on-failure' }),
       ...(run === undefined ? {} : { run }),
+      ...(draft.tool !== null && readyWords(node, draft.tool)),
       ...words
     }
   }

@@ -6,7 +6,7 @@ import { frrStartPath } from '#core/routing/config-paths.ts'
 import type { Node } from '../node.ts'
 
 const preparesKernel = /\b(?:sysctl|modprobe)\s|\/proc\/sys\/|\bip +l\w* +a/
-const needsFrr = /\b(?:vtysh|frr\w*|zebra|sleep|ping6?|healthcheck)\b/
+const needsFrr = /\b(?:vtysh|frr\w*|zebra|sleep|ping6?)\b/
 /** A larger file is no script. */
 const maxScriptBytes = 64 * 1024
 

@@ -9,13 +9,6 @@ export const toolsFolder: string = `${folder}/bin`
 /** PATH of a node whose user starts a service, with `systemctl` or `service`. */
 export const pathWithTools: string = `${toolsFolder}:/bin:/sbin:/usr/bin:/usr/sbin`
 
-/** `healthcheck SECONDS TIMEOUT COMMAND…` repeats a command until it succeeds, or the seconds have passed. */
-export const healthTool: string = `${toolsFolder}/healthcheck`
-export const healthScript: readonly string[] = [
-  'end=$(($(date +%s) + $1)); shift',
-  'until timeout "$@"; do [ $(date +%s) -lt $end ] && sleep 1 || exit; done'
-]
-
 export function labFunctions(tool: LabTool): string {
   const settings = settingsCommand(toolSettings[tool])
   const functions = readShellFile('lab-functions.sh', import.meta.url)

@@ -226,7 +226,7 @@ topology:
       dns: { servers: [192.0.2.53], search: [example.com] }
       exec: ["sh -c '(sleep 0.5; touch /ready) &'", ip address add 10.4.0.1/24 dev br0]
       healthcheck: { test: [CMD-SHELL, test -e /ready] }
-      stages: { healthy: { exec: [{ command: cp /ready /healthy }] } }
+      stages: { healthy: { exec: [{ command: cp ready healthy }] } }
     br0|web: { kind: bridge, network-mode: "container:web" }
     late: { startup-delay: 1, exec: [ip address add 10.4.0.2/24 dev eth1] }
     alone:
@@ -238,7 +238,9 @@ topology:
 `
   })
   const output = await apply(folder, '--local')
-  assert.deepEqual(output.match(/\w+: extras\.clab\.yml:\d+/g), ['alone: extras.clab.yml:17'])
+  assert.deepEqual(output.match(/\w+: (?:extras\.clab\.yml:\d+|its `ready:`|a command).*/g), [
+    'alone: its `ready:` check fails'
+  ])
   assert.deepEqual(readdirSync(join(folder, 'clab-extras/.tls/web')), ['web.key', 'web.pem'])
   assert.match(output, /`cpu` is not imported: alone can use all processors/)
   assert.equal(

@@ -82,6 +82,34 @@ for (const driver of testedDrivers) {
     ])
   })
 
+  test(`\`afterReady:\` follows the check, whose failure is a warning after \`readyLimit:\`: ${driver}`, async (t) => {
+    removeAfter(t)
+    const after = 'afterReady: ["cat /up", "exit 3", "sleep 999 & echo $! >/id"]'
+    const words = `driver: ${driver}, image: tiny, ready: ls /up, ${after}`
+    succeeded(await apply(`${words}, run: "(sleep 1; echo hello >/up) &"`))
+    assert.deepEqual((await machine())?.warnings, ['a command ended with status 3: exit 3'])
+    await sh('test -e /proc/$(cat /id)/exe')
+    await until(
+      'the output',
+      () => home.violin('logs', 'net/a'),
+      (text) => text.includes('hello')
+    )
+    succeeded(await apply(`${words}, readyLimit: 2s, command: "false", respawn: never`))
+    assert.deepEqual(
+      (await machine())?.warnings?.filter((text) => /check|a command/.test(text)),
+      [
+        'its `ready:` check fails: ls: /up: No such file or directory',
+        'a command ended with status 1: cat /up',
+        'a command ended with status 3: exit 3'
+      ]
+    )
+    await until(
+      'the output',
+      () => home.violin('logs', 'net/a'),
+      (text) => text.includes("cat: can't open")
+    )
+  })
+
   test(`a click program that keeps failing fails the start, and later only restarts: ${driver}`, async (t) => {
     removeAfter(t)
     const words = `driver: ${driver}, image: tiny, files: { /click: click }, click: { program: /click, config: click }`

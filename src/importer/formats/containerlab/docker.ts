@@ -2,7 +2,6 @@
 import { isAlias } from '#core/base/name.ts'
 import { resolvPath } from '#core/routing/config-paths.ts'
 import type { ForeignCommand, ForeignFile } from '../../foreign.ts'
-import { healthTool } from '../../startup/lab-functions.ts'
 import type { ContainerlabFile } from './file.ts'
 
 /** Longest time for which a node waits until its health check succeeds. */
@@ -41,7 +40,7 @@ export function resolverFiles(lab: ContainerlabFile, node: string): ForeignFile[
   return [{ path: resolvPath, mode: 0o644, data: new TextEncoder().encode(text), place: lab.at(dns.path) }]
 }
 
-/** Returns the command that ends when the `healthcheck` of a node succeeds, and fails when Docker would call it unhealthy. */
+/** Returns the `healthcheck` of a node, with the time after which Docker would call it unhealthy. */
 export function healthCommands(lab: ContainerlabFile, node: string): ForeignCommand[] {
   const check = lab.firstMap(node, 'healthcheck')
   const [kind, ...words] = check?.value.test ?? []
@@ -67,7 +66,8 @@ export function healthCommands(lab: ContainerlabFile, node: string): ForeignComm
       text: words.join(' ').replaceAll(/\s/g, ' '),
       place,
       role: 'exec',
-      words: [healthTool, String(seconds), String(numberOf('timeout')), ...test]
+      words: ['timeout', String(numberOf('timeout')), ...test],
+      checkSeconds: seconds
     }
   ]
 }

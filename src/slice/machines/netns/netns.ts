@@ -432,9 +432,9 @@ class NetnsMachine extends BaseMachine implements Machine {
 }
 
 /** Leaves out the pipes without a writer, because each start of a program copies the descriptors of the slice. */
-function sourcesOf({ run, start }: MachineSetup['entity']): OutputSource[] {
+function sourcesOf({ run, start, container }: MachineSetup['entity']): OutputSource[] {
   const sources: OutputSource[] = ['program']
-  if (run !== '') sources.push('script')
+  if (run !== '' || container?.afterReady !== undefined) sources.push('script')
   if (start !== undefined) sources.push('service')
   return sources
 }
