@@ -87,7 +87,7 @@ export async function readRequest(
         // The image `router` needs more memory than `tiny`, which may not fit.
         const hasRouterImage = next.entities.some(({ image }) => image === 'router')
         if (!hasRouterImage && !(await service.list({})).some(({ name }) => name === next.name)) return 0
-        const { steps } = await service.plan({ topology: await place(next) })
+        const { steps } = await plan(next)
         return update === true ? 0 : steps.filter(({ kind }) => kind === 'restart').length
       }
     }
