@@ -159,8 +159,8 @@ export class Liveness {
     return this.#contact.isExcused(host, now) && !this.#suspicions.has(host) && !this.isDead(host)
   }
 
-  /** Records that the last connection to a host has ended. */
-  disconnected(host: HostId, now: Instant): void {
+  /** Records a sign of trouble with a host, such as the end of its last connection. */
+  doubt(host: HostId, now: Instant): void {
     if (this.#contact.isWatched(host)) this.#contact.alert(now)
   }
 
@@ -257,6 +257,15 @@ export class Liveness {
       this.#declareDead(accused, message, 'reported by a neighbour', now)
     }
     return this.#flush()
+  }
+
+  /** Returns whether the {@link deathEvidence} of another host lists a host. */
+  listsDeath(messages: readonly Uint8Array[], host: HostId): boolean {
+    const { root, crypto } = this.#options
+    return messages.some((bytes) => {
+      const message = openMessage(bytes, root, crypto)
+      return message?.kind === 'accusation' && message.accused === host
+    })
   }
 
   readonly #isDead = (host: HostId): boolean => this.#dead.has(host)

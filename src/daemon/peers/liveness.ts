@@ -36,6 +36,9 @@ const requestTimeoutMs = 5_000
 const maxMessagesPerRequest = 16
 /** Number of neighbours that a starting host asks for the hosts that are known to be dead. */
 const maxNeighboursAsked = 2
+/** Number of hosts that are asked to confirm a death, and the time for their answers. */
+const maxWitnesses = 3
+const witnessTimeoutMs = 1_000
 
 interface Options {
   readonly self: HostId
@@ -59,6 +62,7 @@ export class LivenessMonitor {
   readonly #timers: readonly NodeJS.Timeout[]
   readonly #unsubscribe: () => void
   readonly #deadRounds = new QuietRounds(quietDialDeadEveryMs)
+  readonly #listeners = new Set<() => void>()
   #neighboursAsked = 0
 
   constructor(options: Options) {
@@ -91,7 +95,7 @@ export class LivenessMonitor {
     )
     mesh.on(({ kind, peer }) => {
       if (kind === 'member-connected') this.#connected(peer)
-      else this.#liveness.disconnected(peer, now())
+      else this.#liveness.doubt(peer, now())
     })
     this.#unsubscribe = records.onChange((changed) => this.#membersChanged(changed))
     records.onLivenessMessage((bytes, from) => this.#receivePublished(bytes, from))
@@ -116,6 +120,12 @@ export class LivenessMonitor {
     return this.#liveness.stateOf(host)
   }
 
+  /** Calls a listener whenever the state of a host changes. Returns a function that removes it. */
+  onStateChange(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
   /**
    * Returns whether this quiet host waits for a dead one to come back by itself. A search through relays
    * would cost more traffic than all else. Its own addresses are still dialled.
@@ -128,6 +138,19 @@ export class LivenessMonitor {
   /** Returns for how long this host has had no contact with another host; null: the two are in contact. */
   lostForMs(host: HostId): number | null {
     return this.#liveness.lostForMs(host, now())
+  }
+
+  /** Returns whether the other hosts that answer all consider a host dead. Quiet hosts also begin to check that host. */
+  async isDeathConfirmed(host: HostId): Promise<boolean> {
+    this.#liveness.doubt(host, now())
+    const others = this.#options.mesh
+      .members()
+      .filter((peer) => peer !== host && this.stateOf(peer) === 'alive')
+    const lists = await Promise.all(
+      others.slice(0, maxWitnesses).map((peer) => this.#deathsAt(peer, witnessTimeoutMs))
+    )
+    const answers = lists.filter((list) => list !== null)
+    return answers.length > 0 && answers.every((list) => this.#liveness.listsDeath(list, host))
   }
 
   close(): void {
@@ -163,10 +186,15 @@ export class LivenessMonitor {
 
   async #requestDeaths(peer: HostId): Promise<void> {
     this.#neighboursAsked++
-    const answer = await this.#send(peer, { published: false, messages: [] })
-    const batch = answer === null ? null : decodeBatch(answer)
-    if (batch === null) this.#neighboursAsked--
-    else this.#apply(this.#liveness.importEvidence(batch.messages, now()), { silently: true })
+    const deaths = await this.#deathsAt(peer, requestTimeoutMs)
+    if (deaths === null) this.#neighboursAsked--
+    else this.#apply(this.#liveness.importEvidence(deaths, now()), { silently: true })
+  }
+
+  /** Returns the evidence of the deaths that a peer knows; null: it does not answer. */
+  async #deathsAt(peer: HostId, timeoutMs: number): Promise<readonly Uint8Array[] | null> {
+    const answer = await this.#send(peer, { published: false, messages: [] }, timeoutMs)
+    return answer === null ? null : (decodeBatch(answer)?.messages ?? null)
   }
 
   #serve(body: Uint8Array, from: HostId): Uint8Array {
@@ -212,6 +240,7 @@ export class LivenessMonitor {
           break
         case 'state':
           if (!silently) this.#logState(effect)
+          for (const listener of this.#listeners) listener()
           break
         case 'isolated':
           this.#logIsolation(effect.isolated)
@@ -219,9 +248,9 @@ export class LivenessMonitor {
     }
   }
 
-  async #send(host: HostId, batch: MessageBatch): Promise<Uint8Array | null> {
+  async #send(host: HostId, batch: MessageBatch, timeoutMs = requestTimeoutMs): Promise<Uint8Array | null> {
     const { mesh, log } = this.#options
-    const signal = answerTimeout(requestTimeoutMs)
+    const signal = answerTimeout(timeoutMs)
     return mesh.request(host, 'liveness', encodeBatch(batch), signal).catch((error: unknown) => {
       log.debug('liveness message not delivered', { host, reason: errorData(error).message })
       return null

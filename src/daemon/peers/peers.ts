@@ -156,6 +156,16 @@ export class Peers {
     return this.#liveness.isAwaited(host)
   }
 
+  /** See {@link LivenessMonitor.isDeathConfirmed}. Never rejects. */
+  isDeathConfirmed(host: HostId): Promise<boolean> {
+    return this.#liveness.isDeathConfirmed(host)
+  }
+
+  /** See {@link LivenessMonitor.onStateChange}. */
+  onStateChange(listener: () => void): () => void {
+    return this.#liveness.onStateChange(listener)
+  }
+
   stateOf(host: HostId): HostRow['state'] {
     const { view, former, membership } = this.#options.records
     const member = view.members.get(host)

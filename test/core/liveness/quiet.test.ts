@@ -57,7 +57,7 @@ test('quiet watchers do not wait for their next ping when a connection ends', ()
   const world = quietMesh()
   const victim = world.at(3)
   victim.running = false
-  for (const { liveness } of world.hosts) liveness.disconnected(victim.id, world.instant)
+  for (const { liveness } of world.hosts) liveness.doubt(victim.id, world.instant)
   world.run(4_000)
   assert.equal(seeDead(world, victim), 19)
 })
