@@ -1,7 +1,9 @@
 /** Applies the access rules to the routes that members offer: who may offer a route, and who has a use for it. */
 import type { Diagnosis } from '../base/diagnosis.ts'
-import { containsText } from '../ip/networks.ts'
-import { offeredRoutes, ownAddress, withOfferedRoutes } from '../layout/networks.ts'
+import type { HostId } from '../base/ids.ts'
+import { contains, containsText, type Network, parseNetwork } from '../ip/networks.ts'
+import { offeredRoutes, ownAddress, routeOffers, withOfferedRoutes } from '../layout/networks.ts'
+import type { RouteCandidate } from '../networks/routers.ts'
 import type { Access } from '../spec/access/words.ts'
 import type { Spec, SpecEntity, SpecRoute } from '../spec/spec.ts'
 import { rangesOf } from './addresses.ts'
@@ -27,12 +29,30 @@ export function withPermittedRoutes(spec: Spec): Spec {
   const { access } = spec
   if (access?.sites === undefined && access?.routes === undefined) return spec
   const entities = spec.entities.map((entity) => {
-    const own = permittedRoutes(access, entity).filter(
-      (to) => !isAtSite(access, to) || isAtSite(access, to, entity.hosts[0])
-    )
+    const own = permittedRoutes(access, entity).filter((to) => !isAtOtherSite(access, to, entity.hosts[0]))
     return own.length === offeredRoutes(entity).length ? entity : withOfferedRoutes(entity, own)
   })
   return { ...spec, entities }
+}
+
+function isAtOtherSite(access: Access | undefined, route: string, router: HostId | undefined): boolean {
+  return isAtSite(access, route) && !isAtSite(access, route, router)
+}
+
+/** Returns the permitted offers of all members but one, and for each subnet the fallbacks that the rules permit. */
+export function permittedOffers(spec: Spec, except: string): (RouteCandidate & { readonly host: HostId })[] {
+  const offers = routeOffers(withPermittedRoutes(spec), except)
+  const networks = new Map(offers.map(({ to }) => [to, parseNetwork(to)]))
+  const networkOf = (subnet: string): Network => networks.get(subnet) as Network
+  const fallbacks = [...Map.groupBy(offers, ({ to }) => to)].flatMap(([subnet, own]) =>
+    offers
+      .filter(
+        ({ to, via }) => contains(networkOf(to), networkOf(subnet)) && !own.some((one) => one.via === via)
+      )
+      .filter(({ host }) => !isAtOtherSite(spec.access, subnet, host))
+      .map((offer) => ({ ...offer, to: subnet, wider: offer.to }))
+  )
+  return [...offers, ...fallbacks]
 }
 
 const ruleSets = new WeakMap<Access, RuleSet>()

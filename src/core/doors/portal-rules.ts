@@ -77,10 +77,10 @@ export function portalRules(tunnel: string): string[] {
 
 export const portalUsageTable = 'usage'
 
-/** Returns a table that counts the packets of devices to these subnets. */
+/** Returns a table that counts the packets of devices to these subnets, and makes the kernel track connections. */
 export function portalUsageRules(subnets: readonly string[]): string[] {
   const table = `inet ${portalUsageTable}`
-  const counters = matching('daddr', subnets).map((match) => `${match} counter`)
+  const counters = matching('daddr', subnets).flatMap((match) => [`${match} counter`, 'ct state new accept'])
   return [`add table ${table}`, ...chain(table, usageChain, 'filter hook forward priority 10', counters)]
 }
 

@@ -9,7 +9,7 @@ import type { Spec } from '../spec/spec.ts'
 export const probeTimeoutMs = 3_500
 /** The silence of one failed test. Its timer can fire a little early. */
 const leastSilenceMs = probeTimeoutMs - 100
-/** Time for which a spare must answer while the next hop is silent, if the spare has had no interruption. */
+/** Time for which a spare must answer while the next hop is silent, if the spare has had no interruption or others confirm the death. */
 const quickEvidenceMs = 2_000
 /** The same time in all other cases. After an outage of this host's own line, its paths return seconds apart. */
 export const slowEvidenceMs = 15_000
@@ -26,12 +26,14 @@ export interface ProbeResult {
   readonly endedMs: number
   /** The probes that it sent; 0: the result comes from another source, which cannot notice a short outage. */
   readonly probes: number
+  /** Whether other members have reported during a failed test that the host is dead. */
+  readonly isDeathConfirmed?: boolean
 }
 
 /** The latest results of a next hop that agree with each other. They prove its state from `sinceMs` to `untilMs`. */
 export type ProbeHistory = { readonly sinceMs: number; readonly untilMs: number } & (
   | { readonly forwards: true; readonly answeredMs: number; readonly promptSinceMs: number }
-  | { readonly forwards: false; readonly lostProbes: number }
+  | { readonly forwards: false; readonly lostProbes: number; readonly isDeathConfirmed?: boolean }
 )
 
 export interface NextHop {
@@ -47,7 +49,7 @@ export interface NextHop {
 export interface Move {
   readonly from: string
   readonly to: string
-  readonly reason: 'offer-ended' | 'stopped-forwarding'
+  readonly reason: 'offer-ended' | 'stopped-forwarding' | 'returned'
 }
 
 /** Returns the result of a test that needs no probe. */
@@ -57,11 +59,11 @@ export function knownResult(forwards: boolean, nowMs: number): ProbeResult {
 
 /** Returns the history after another test. */
 export function withResult(history: ProbeHistory | null, result: ProbeResult): ProbeHistory {
-  const { beganMs, endedMs, probes } = result
+  const { beganMs, endedMs, probes, isDeathConfirmed = false } = result
   if (!result.forwards) {
     const silence = history?.forwards === false ? history : { sinceMs: beganMs, lostProbes: 0 }
     const lostProbes = silence.lostProbes + probes
-    return { forwards: false, sinceMs: silence.sinceMs, untilMs: endedMs, lostProbes }
+    return { forwards: false, sinceMs: silence.sinceMs, untilMs: endedMs, lostProbes, isDeathConfirmed }
   }
   const answered = { forwards: true, untilMs: beganMs, answeredMs: endedMs } as const
   if (history?.forwards !== true || endedMs - history.answeredMs > longestGapMs)
@@ -77,7 +79,7 @@ export function canReplace(spare: ProbeHistory | null, used: ProbeHistory | null
   const evidenceMs = Math.min(spare.untilMs, used.untilMs) - Math.max(spare.sinceMs, used.sinceMs)
   // A lossy line can drop a single probe together with its retransmissions.
   const isSilent = used.untilMs - used.sinceMs >= leastSilenceMs && used.lostProbes > 1
-  const isQuick = isSilent && spare.promptSinceMs < used.sinceMs
+  const isQuick = isSilent && (spare.promptSinceMs < used.sinceMs || used.isDeathConfirmed === true)
   return evidenceMs >= (isQuick ? quickEvidenceMs : slowEvidenceMs)
 }
 
@@ -104,6 +106,11 @@ export function describeMove(subject: string, move: Move, { entities }: Pick<Spe
   const nameOf = (address: string): string =>
     entities.find((entity) => ownAddress(entity) === address)?.name ?? address
   const from = nameOf(move.from)
-  const reason = move.reason === 'offer-ended' ? `the offer of ${from} ended` : `${from} stopped forwarding`
-  return `${subject} moved from ${from} to ${nameOf(move.to)}, because ${reason}`
+  const to = nameOf(move.to)
+  const reasons = {
+    'offer-ended': `the offer of ${from} ended`,
+    'stopped-forwarding': `${from} stopped forwarding`,
+    returned: `${to} forwards again, and no connection uses the route`
+  }
+  return `${subject} moved from ${from} to ${to}, because ${reasons[move.reason]}`
 }

@@ -1,4 +1,5 @@
 /** Decides which of the offered routes a member installs, and through which router. */
+import type { HostId } from '../base/ids.ts'
 import { containsText } from '../ip/networks.ts'
 import { routeOffers } from '../layout/networks.ts'
 import type { Spec, SpecRoute } from '../spec/spec.ts'
@@ -12,6 +13,10 @@ export const routerProbeNetwork = '198.19.255.240/28'
 const probeAddresses = Array.from({ length: 16 }, (_, index) => `198.19.255.${240 + index}`)
 
 export interface RouteCandidate extends SpecRoute {
+  /** Absent: the router is a machine of the network. */
+  readonly host?: HostId
+  /** Marks a fallback: its router offers only this wider subnet, and takes over when the subnet's own routers fail. */
+  readonly wider?: string
   /** Whether the daemon of the router is dead. Its kernel may still forward. */
   readonly isDead?: boolean
   /** False: probes cannot reach the router, as when it is this host itself. */
@@ -22,21 +27,61 @@ export interface RouteMove extends Move {
   readonly subnet: string
 }
 
-/** Returns one route for each subnet, and the moves that lead there from the `current` routes (next-hop.ts). */
+/**
+ * Returns one route for each subnet, and the moves that lead there from the `current` routes (next-hop.ts). A route returns
+ * from its fallback only if its subnet is `unused`.
+ */
 export function chooseRoutes(
   candidates: readonly RouteCandidate[],
   current: readonly SpecRoute[],
-  historyOf: (via: string) => ProbeHistory | null = () => null
+  historyOf: (via: string) => ProbeHistory | null = () => null,
+  unused: readonly string[] = []
 ): { routes: SpecRoute[]; moves: RouteMove[] } {
   const routes: SpecRoute[] = []
   const moves: RouteMove[] = []
   for (const [subnet, routers] of Map.groupBy(candidates, ({ to }) => to)) {
-    const offered = routers.map((router) => ({ ...router, history: historyOf(router.via) }))
-    const { hop, move } = chooseNextHop(offered, current.find(({ to }) => to === subnet)?.via ?? null)
+    const used = routerOf(current, subnet)
+    const offered = inOrder(routers, current).map((router) => ({ ...router, history: historyOf(router.via) }))
+    const own = offered.find(({ wider, history }) => wider === undefined && history?.forwards === true)
+    if (own !== undefined && used !== null && isOnFallback(routers, used) && unused.includes(subnet)) {
+      routes.push({ to: subnet, via: own.via })
+      moves.push({ from: used, to: own.via, reason: 'returned', subnet })
+      continue
+    }
+    const eligible = offered.filter(
+      ({ wider, via }) => wider === undefined || own === undefined || via === used
+    )
+    const { hop, move } = chooseNextHop(eligible, used)
     if (hop !== undefined) routes.push({ to: subnet, via: hop.via })
     if (move !== null) moves.push({ ...move, subnet })
   }
   return { routes, moves }
+}
+
+/** Returns the own routers of the subnets that are on a fallback, except those whose daemons are dead. */
+export function returnRoutes(
+  candidates: readonly RouteCandidate[],
+  current: readonly SpecRoute[]
+): RouteCandidate[] {
+  return [...Map.groupBy(candidates, ({ to }) => to)]
+    .filter(([subnet, routers]) => isOnFallback(routers, routerOf(current, subnet)))
+    .flatMap(([, routers]) => routers.filter(({ wider, isDead }) => wider === undefined && isDead !== true))
+}
+
+function routerOf(routes: readonly SpecRoute[], subnet: string): string | null {
+  return routes.find(({ to }) => to === subnet)?.via ?? null
+}
+
+function isOnFallback(routers: readonly RouteCandidate[], used: string | null): boolean {
+  return routers.some(({ via, wider }) => via === used && wider !== undefined)
+}
+
+/** Sorts the routers of a subnet: its own ones, then the fallbacks by the longest prefix, and by which one carries its wider route. */
+function inOrder(routers: readonly RouteCandidate[], current: readonly SpecRoute[]): RouteCandidate[] {
+  const lengthOf = ({ to, wider = to }: RouteCandidate): number => Number(wider.split('/')[1])
+  const carries = ({ via, wider }: RouteCandidate): number =>
+    Number(wider !== undefined && routerOf(current, wider) === via)
+  return routers.toSorted((a, b) => lengthOf(b) - lengthOf(a) || carries(b) - carries(a))
 }
 
 /** Returns the routes that a member can accept, each through its first router. */
@@ -81,7 +126,10 @@ export function besideOwnRoutes(
   elsewhere: readonly string[]
 ): { usable: RouteCandidate[]; excepted: string[] } {
   const usable = candidates.filter(
-    ({ to }) => !elsewhere.includes(to) && !local.some((subnet) => containsText(subnet, to))
+    ({ to, wider = to }) =>
+      !elsewhere.includes(to) &&
+      !elsewhere.includes(wider) &&
+      !local.some((subnet) => containsText(subnet, to))
   )
   const inner = [...new Set([...local, ...elsewhere])].filter((subnet) =>
     usable.some(({ to }) => containsText(to, subnet))

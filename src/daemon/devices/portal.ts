@@ -29,6 +29,7 @@ import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespaceFd, newNetworkNamespace } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
 import { type DnsServerOptions, startDnsServer } from '../dns/server.ts'
+import { hasConnections } from '../doors/connections.ts'
 import { deleteInterface } from '../doors/attached.ts'
 import { type DoorPlan, txQueueLength } from '../doors/door.ts'
 import { countedBytes, deleteTableCommands, nft, runIn, setSysctl } from '../doors/tools.ts'
@@ -152,6 +153,11 @@ export class Portal {
   /** Never rejects. */
   bytes(): Promise<number> {
     return countedBytes(portalUsageTable, usageChain, this.#namespace)
+  }
+
+  /** Returns whether a device has a connection with a subnet of {@link countTraffic}. Never rejects. */
+  hasConnections(subnet: string): Promise<boolean> {
+    return hasConnections(subnet, () => true, this.#namespace)
   }
 
   /** Clears the neighbour caches if an address has passed to another name, from which its MAC is derived. Throws ViolinError. */

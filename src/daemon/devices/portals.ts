@@ -2,7 +2,7 @@
  * Keeps the portals of this host as the operator's permissions and the owners' records say. A portal admits the keys of
  * the devices that list this host. It reports a device that sends while its port is on another portal.
  */
-import { withPermittedRoutes } from '#core/access/routes.ts'
+import { permittedOffers } from '#core/access/routes.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -13,7 +13,7 @@ import { anyExit, type Exit, exitsOf } from '#core/networks/exits.ts'
 import { reachableNames } from '#core/networks/network-ipv6.ts'
 import { describeMove, type ProbeHistory } from '#core/networks/next-hop.ts'
 import { chooseRoutes } from '#core/networks/routers.ts'
-import { entryOf, routeOffers } from '#core/layout/networks.ts'
+import { entryOf } from '#core/layout/networks.ts'
 import { addressesOf } from '#core/networks/stated-entries.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecRoute } from '#core/spec/spec.ts'
@@ -47,7 +47,7 @@ export interface PortalsParts extends HostParts<
     withOwnerNames(violin: ViolinId, client: string, sources: Sources): Sources
     setPortal(
       violin: ViolinId,
-      portal: { bytes: Portal['bytes']; lastRoutes: () => readonly SpecRoute[] } | null
+      portal: (Pick<Portal, 'bytes' | 'hasConnections'> & { lastRoutes: () => readonly SpecRoute[] }) | null
     ): void
     portalRoutes(violin: ViolinId): { routes: readonly SpecRoute[]; probed: readonly string[] } | undefined
   }
@@ -259,10 +259,7 @@ export class Portals implements DevicePorts {
   async #setSiteRoutes(violin: ViolinId, spec: Spec, running: Running): Promise<void> {
     const chosen = this.#parts.member().portalRoutes(violin)
     // Without an interface this host cannot probe, so only the end of an offer moves a route.
-    const unprobed = chooseRoutes(
-      chosen === undefined ? routeOffers(withPermittedRoutes(spec), '') : [],
-      running.routes
-    )
+    const unprobed = chooseRoutes(chosen === undefined ? permittedOffers(spec, '') : [], running.routes)
     running.routes = chosen?.routes ?? unprobed.routes
     await running.portal.setSiteRoutes(running.routes)
     await running.portal.countTraffic(chosen?.probed ?? [])
@@ -304,7 +301,11 @@ export class Portals implements DevicePorts {
       arrived: new Set()
     }
     this.#running.set(violin, running)
-    this.#parts.member().setPortal(violin, { bytes: () => portal.bytes(), lastRoutes: () => running.routes })
+    this.#parts.member().setPortal(violin, {
+      bytes: () => portal.bytes(),
+      hasConnections: (subnet) => portal.hasConnections(subnet),
+      lastRoutes: () => running.routes
+    })
     void portal.wireguard.broken.then((why) =>
       this.#loop.queue.run(async () => {
         if (this.#running.get(violin) !== running) return

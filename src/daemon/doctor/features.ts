@@ -25,7 +25,7 @@ const programs = [
   ['ip', 'creates network namespaces and TAP devices'],
   ['setpriv', 'drops privileges of slices'],
   ['nft', 'firewall of jetways and attached hosts'],
-  ['conntrack', 'removes the flows of a closed jetway']
+  ['conntrack', 'removes the flows of a closed jetway, and lists those of routes']
 ] as const
 
 /** A missing program fails only if this host would use it. Without root, that is bubblewrap alone. */

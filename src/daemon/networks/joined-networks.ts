@@ -2,7 +2,7 @@
 import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { networkSubject } from '#core/status/problems/networks.ts'
 import { type Problem, problemOf } from '#core/status/problems/problem.ts'
-import { canUseRoute, hiddenWayWarnings, withPermittedRoutes } from '#core/access/routes.ts'
+import { canUseRoute, hiddenWayWarnings, permittedOffers } from '#core/access/routes.ts'
 import { isAtSite } from '#core/access/sites.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { InstalledRoute } from '#api/results.ts'
@@ -26,7 +26,6 @@ import {
   entryOf,
   offeredRoutes,
   ownAddress,
-  routeOffers,
   routesToOtherLans,
   withoutAttachedHosts
 } from '#core/layout/networks.ts'
@@ -97,21 +96,28 @@ export class JoinedNetworks {
   readonly #portals = new Map<ViolinId, OpenPortal>()
   /** The candidates for routes at the last update. */
   #candidates: readonly (readonly RouteCandidate[])[] = []
-  readonly #forwarding = new MemberForwarding(this.#loop, () => this.update())
+  readonly #forwarding = new MemberForwarding(
+    this.#loop,
+    () => this.update(),
+    (host) => this.#parts.peers.isDeathConfirmed(host)
+  )
 
   constructor(parts: Parts) {
     this.#parts = parts
-    const { memberships, doors, records, reconciler } = parts
+    const { memberships, doors, records, reconciler, peers } = parts
     for (const [id, row] of memberships.all())
       if (row.entity !== null) doors.reserve(id, row.entity, reservationOf(row))
     this.#repair = new NetworkRepair(parts, () => this.#joined())
-    this.#unlisten = [records.onChange(() => this.update()), reconciler.violins.watch(() => this.update())]
+    this.#unlisten = [
+      records.onChange(() => this.update()),
+      reconciler.violins.watch(() => this.update()),
+      peers.onStateChange(() => this.#updateIfOutdated())
+    ]
     this.#timer = setInterval(() => {
       this.#repair.check()
       void this.#forwarding.check()
       void parts.nameService.update()
-      if (this.failure !== null || !isDeepEqual(this.#allCandidates(), this.#candidates))
-        void this.updateNow()
+      this.#updateIfOutdated()
     }, updateAgainMs)
     // The last daemon of this host may have ended before it could remove the names of a network.
     void this.updateNow()
@@ -265,6 +271,10 @@ export class JoinedNetworks {
   updateNow(): Promise<void> {
     this.#sharedNames.clear()
     return this.#loop.update()
+  }
+
+  #updateIfOutdated(): void {
+    if (this.failure !== null || !isDeepEqual(this.#allCandidates(), this.#candidates)) void this.updateNow()
   }
 
   async #applyRecords(): Promise<void> {
@@ -502,9 +512,10 @@ export class JoinedNetworks {
   /** Returns the permitted routes of all members but one. */
   #offersIn(violin: ViolinView, except: string): RouteCandidate[] {
     const { peers } = this.#parts
-    return routeOffers(withPermittedRoutes(this.#withoutFormerMembers(violin)), except).map(
-      ({ to, via, host }) => ({ to, via, isDead: peers.stateOf(host) === 'dead' })
-    )
+    return permittedOffers(this.#withoutFormerMembers(violin), except).map((offer) => ({
+      ...offer,
+      isDead: peers.stateOf(offer.host) === 'dead'
+    }))
   }
 
   /** The record lists a former member until its owner has signed the next version. */

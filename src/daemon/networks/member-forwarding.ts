@@ -1,27 +1,27 @@
 /** Installs the accepted routes of this host's private networks, and the packet filters for its containers and its site. */
 import { forwardRules, type ForwardSide, forwardTableOf, usageChain } from '#core/doors/forward-rules.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
-import type { ProbeHistory } from '#core/networks/next-hop.ts'
+import { isWithin } from '#core/networks/joined-subnets.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
 import {
   besideOwnRoutes,
-  chooseRoutes,
   contestedRoutes,
   contestedSubnets,
-  hasDeadRouter,
   probeRoutes,
   type RouteCandidate,
   type RouteMove
 } from '#core/networks/routers.ts'
 import { readRoutes, setAcceptedRoutes } from '../doors/accepted-routes.ts'
 import { defaultGateway, ownRoutes } from '../doors/attached.ts'
+import { hasConnections } from '../doors/connections.ts'
 import { containerBridges } from '../doors/container-bridges.ts'
 import { MarkingTable } from '../doors/marking-table.ts'
 import { monitorNetwork } from '../doors/monitor.ts'
 import { countedBytes } from '../doors/tools.ts'
 import type { ReconcileLoop } from '../local/reconcile-loop.ts'
-import { type CountBytes, RouterProbes } from './router-probes.ts'
+import { chooseRouters, type IsUsed } from './router-choice.ts'
+import { type ConfirmDeath, type CountBytes, RouterProbes } from './router-probes.ts'
 import { hasLostLan } from './lan-carrier.ts'
 
 /** The steps for an interface, which fail separately. */
@@ -47,6 +47,7 @@ export interface ForwardPlan extends Omit<ForwardSide, keyof Routed | 'bridges'>
 
 export interface OpenPortal {
   readonly bytes: CountBytes
+  readonly hasConnections: IsUsed
   /** Returns the routes that its devices have had last, also before a restart. */
   readonly lastRoutes: () => readonly SpecRoute[]
 }
@@ -67,6 +68,7 @@ export class MemberForwarding {
   readonly portals: Map<string, PortalRoutes & { readonly bytes: CountBytes }> = new Map()
   readonly #steps: Steps
   readonly #onChange: () => void
+  readonly #confirmDeath: ConfirmDeath
   /** Has an entry for each interface until its table is removed. */
   readonly #probes = new Map<string, RouterProbes>()
   readonly #tables = new Map<string, MarkingTable>()
@@ -76,9 +78,10 @@ export class MemberForwarding {
   #isClosed = false
 
   /** `onChange` asks for another {@link apply}. */
-  constructor(steps: Steps, onChange: () => void) {
+  constructor(steps: Steps, onChange: () => void, confirmDeath: ConfirmDeath) {
     this.#steps = steps
     this.#onChange = onChange
+    this.#confirmDeath = confirmDeath
   }
 
   /** The kernel keeps forwarding until the lease of each interface ends. */
@@ -141,20 +144,23 @@ export class MemberForwarding {
     const { device, address, addresses, site, acceptable, portal } = plan
     const probes = this.#probes.getOrInsertComputed(
       device,
-      () => new RouterProbes(() => this.#bytes(device), this.#onChange)
+      () => new RouterProbes(() => this.#bytes(device), this.#confirmDeath, this.#onChange)
     )
     const containers = acceptable.length === 0 ? [] : await subnetsOn(this.#bridges)
     const sources = [...new Set([...addresses, ...site, ...containers])].filter((one) => !isIpv6(one))
     const { present, local, elsewhere } = await readRoutes(device)
     const { usable, excepted } = besideOwnRoutes(acceptable, local, elsewhere)
     const offers = portal?.offers ?? []
-    const historyOf = (router: string): ProbeHistory | null => probes.historyOf(router)
-    const { routes: chosen, moves } = chooseRoutes(usable, [...present, ...plan.lastRoutes], historyOf)
-    const ofDevices = chooseRoutes(
+    // The daemon's own connections to a router's LAN address bypass the routes, and so have another source.
+    const isUsed: IsUsed = (subnet) => hasConnections(subnet, isWithin([address, ...site]))
+    const ofDevices = await chooseRouters(
       offers,
       this.portals.get(device)?.routes ?? portal?.lastRoutes() ?? [],
-      historyOf
+      probes,
+      portal?.hasConnections ?? isUsed
     )
+    const ofHost = await chooseRouters(usable, [...present, ...plan.lastRoutes], probes, isUsed)
+    const chosen = ofHost.routes
     const contested = [...contestedRoutes(usable), ...contestedRoutes(offers)]
     const forProbes = probeRoutes(contested)
     await setAcceptedRoutes({ ...plan, sources, excepted }, present, [...chosen, ...forProbes])
@@ -171,9 +177,10 @@ export class MemberForwarding {
         contested,
         probeRoutes: forProbes,
         used: [...chosen, ...ofDevices.routes],
-        hasDeadRouter: hasDeadRouter(chosen, usable) || hasDeadRouter(ofDevices.routes, offers)
+        hasDeadRouter: ofHost.hasDeadRouter || ofDevices.hasDeadRouter,
+        returns: [...ofHost.returns, ...ofDevices.returns]
       })
-    await plan.onRoutes(chosen, { host: moves, devices: ofDevices.moves })
+    await plan.onRoutes(chosen, { host: ofHost.moves, devices: ofDevices.moves })
     const gateway = chosen.length === 0 ? null : await defaultGateway()
     if (gateway === null) this.diverted.delete(device)
     else this.diverted.set(device, { routes: chosen, gateway })

@@ -5,7 +5,7 @@ import { sentenceOf } from '#core/base/diagnosis.ts'
 import { accessWarnings, missingVswitch, withBoundAccess } from '#core/access/bind.ts'
 import { describeDecision, explain } from '#core/access/explain.ts'
 import { boundPorts } from '#core/access/ports.ts'
-import { canUseRoute, withPermittedRoutes } from '#core/access/routes.ts'
+import { canUseRoute, permittedOffers, withPermittedRoutes } from '#core/access/routes.ts'
 import { acceptableRoutes } from '#core/networks/routers.ts'
 import { exitWarnings, withDevice } from '#core/networks/devices.ts'
 import { withGuests, withoutEntity } from '#core/layout/doors.ts'
@@ -177,6 +177,20 @@ test('a member that offers a route into the site of another does not get its tra
   const thief = member('thief', 4, { routes: [{ to: '192.168.0.0/16', via: '10.0.0.4' }] })
   const spec = applied('{ sites: { nas: 192.168.7.0/24 } }', null, [thief, ...members])
   assert.deepEqual(acceptableRoutes(withPermittedRoutes(spec), 'cafe'), members[0]?.routes)
+})
+
+test('a wider route is the fallback of a subnet, unless the rules forbid that; an exit is none', () => {
+  const office = member('office', 4, { routes: [{ to: '192.168.0.0/16', via: '10.0.0.4' }] })
+  for (const [access, expected] of [
+    ['', ['192.168.7.0/24 10.0.0.4']],
+    ['{ sites: { nas: 192.168.7.0/24, office: 192.168.0.0/16 } }', ['192.168.7.0/24 10.0.0.4']],
+    ['{ sites: { nas: 192.168.7.0/24, office: 192.168.8.0/24 } }', []],
+    ['{ routes: { nas: 192.168.7.0/24 } }', []]
+  ] as const) {
+    const offers = permittedOffers(applied(access, null, [office, ...members]), '')
+    const fallbacks = offers.filter(({ wider }) => wider !== undefined).map(({ to, via }) => `${to} ${via}`)
+    assert.deepEqual(fallbacks, expected, access)
+  }
 })
 
 test('`routes:` permits only offers within the subnets of their router, also in the filter', () => {

@@ -18,13 +18,17 @@ interface Router {
   readonly firstTestMs?: number
   /** The probes of a failed test. */
   readonly probes?: number
+  readonly isDeathConfirmed?: boolean
 }
 
 const endMs = 200_000
 const roundTripMs = 20
 
 /** Returns the tests of a router as a daemon runs them. No test ends while the host is `suspended`. */
-function testsOf({ silences, firstTestMs = 0, probes = 13 }: Router, suspended: Span): ProbeResult[] {
+function testsOf(
+  { silences, firstTestMs = 0, probes = 13, isDeathConfirmed = false }: Router,
+  suspended: Span
+): ProbeResult[] {
   const awake = (ms: number): number => (ms >= suspended[0] && ms < suspended[1] ? suspended[1] : ms)
   const isSilent = (ms: number): boolean => silences.some(([from, to]) => ms >= from && ms < to)
   const results: ProbeResult[] = []
@@ -33,7 +37,7 @@ function testsOf({ silences, firstTestMs = 0, probes = 13 }: Router, suspended: 
     while (isSilent(sentMs) && sentMs < beganMs + probeTimeoutMs) sentMs += 250
     const forwards = sentMs < beganMs + probeTimeoutMs
     const endedMs = awake(forwards ? sentMs + roundTripMs : sentMs)
-    results.push({ forwards, beganMs, endedMs, probes })
+    results.push({ forwards, beganMs, endedMs, probes, isDeathConfirmed })
     beganMs = awake(endedMs + 1_000)
   }
   return results
@@ -117,6 +121,17 @@ test('a router that does not answer when the tests begin keeps its route for 15 
     const spare: Router = { silences: [], firstTestMs }
     assert.deepEqual(movesOf({ used: { silences: [[0, lateMs]] }, spare }), [])
     assertOneMove(movesOf({ used: { silences: [[0, Infinity]] }, spare }), 0, [15_000, 20_000])
+  })
+  await fc.assert(property)
+})
+
+test('a router whose death others confirm loses its route after one test, but only if it is silent', async () => {
+  const property = fc.property(phase, (firstTestMs) => {
+    const spare: Router = { silences: [], firstTestMs }
+    const dead: Router = { silences: [[0, Infinity]], isDeathConfirmed: true }
+    assertOneMove(movesOf({ used: dead, spare }), 0, [probeTimeoutMs, 4_600])
+    assert.deepEqual(movesOf({ used: { ...dead, silences: [[0, 3_000]] }, spare }), [])
+    assert.deepEqual(movesOf({ used: dead, spare: dead }), [])
   })
   await fc.assert(property)
 })

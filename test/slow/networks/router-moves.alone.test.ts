@@ -10,8 +10,8 @@ import { setTimeout } from 'node:timers/promises'
 import type { EventRow } from '#api/results.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { kill } from '#process/process-id.ts'
-import { end, seenAs, sh } from '../../support/exit-world.ts'
-import { serverPort } from '../../support/outside.ts'
+import { end, sh } from '../../support/exit-world.ts'
+import { openSession } from './session.ts'
 import { greet } from './site.ts'
 import { until } from '../../support/world.ts'
 import { recordTime } from '../../support/time-limits.ts'
@@ -84,44 +84,13 @@ async function moves(): Promise<string[]> {
   return events.filter(({ kind }) => kind === 'route-moved').map(({ text }) => text)
 }
 
-/** Types a key twice a second. After a line on its input it prints `open` when the server echoes that line. */
-const sessionProgram = `
-const socket = require('node:net').connect(${serverPort}, process.argv[1])
-socket.on('error', ({ code }) => console.log(code))
-socket.once('data', () => console.log('connected'))
-socket.on('data', (text) => text.includes('?') && console.log('open'))
-setInterval(() => socket.write('k'), 500)
-process.stdin.on('data', () => socket.write('?'))
-`
-
-interface Session extends AsyncDisposable {
-  /** Returns `open`, or the error that has ended the session. */
-  state(): Promise<string>
-}
-
-async function openSession(way: Way): Promise<Session> {
-  await until(`the server behind the ${way}`, () => seenAs(laptop, servers[way]), Boolean)
-  const child = laptop.spawn([process.execPath, '-e', sessionProgram, servers[way]])
-  const stdout = child.stdout as Readable
-  assert.equal(String(await once(stdout, 'data')), 'connected\n')
-  let output = ''
-  stdout.on('data', (text: Buffer) => (output += String(text)))
-  return {
-    async state() {
-      child.stdin?.write('\n')
-      return (await until(`the session through the ${way}`, () => output, Boolean)).trim()
-    },
-    [Symbol.asyncDispose]: () => end(child)
-  }
-}
-
 /** Waits until the probes of routers run, which begin up to 5 s after the traffic. */
 const probesRun = () => setTimeout(8_000)
 
 /** Checks that both sessions outlive a fault, which gets the router and the exit in use. */
 async function outlive(fault: (used: readonly LabHost[]) => Promise<void>): Promise<void> {
-  await using throughRoute = await openSession('route')
-  await using throughExit = await openSession('exit')
+  await using throughRoute = await openSession(laptop, servers.route)
+  await using throughExit = await openSession(laptop, servers.exit)
   await probesRun()
   const earlierMoves = await moves()
   const used = await Promise.all(ways.map(hopOf))
@@ -162,14 +131,21 @@ async function transfer(client: LabHost, way: Way, direction: 'upload' | 'downlo
   return (Number(String(await once(sink.stdout as Readable, 'data'))) * 8) / (faultMs * 1_000)
 }
 
+/** Drops the frames to some routers, or passes them again. Their daemons stay in contact, so no member confirms a death. */
+async function setPaths(to: readonly LabHost[], verdict: 'drop' | 'accept'): Promise<void> {
+  const chain = `chain in { type filter hook prerouting priority -400; iifname violin0 ${verdict}; }`
+  const rules = `add table inet late; delete table inet late; table inet late { ${chain}; }`
+  await Promise.all(to.map((router) => sh(router, `nft '${rules}'`)))
+}
+
 /** Takes the line of the laptop away. The path to each `late` router returns `lateMs` after the others. */
 async function outage(awayMs: number, late: readonly LabHost[], lateMs: number): Promise<void> {
   sites.setLoss(laptop, 100)
   await setTimeout(awayMs)
-  for (const router of late) sites.setLoss(router, 100)
+  await setPaths(late, 'drop')
   sites.setLoss(laptop, 0)
   await setTimeout(lateMs)
-  for (const router of late) sites.setLoss(router, 0)
+  await setPaths(late, 'accept')
   await setTimeout(5_000)
 }
 
@@ -210,12 +186,12 @@ test('sessions outlive outages of their own line, also if their router returns l
 test('sessions outlive a suspension of their host, and a restart of the daemon of their router', () =>
   outlive(async (used) => {
     const processes = laptop.processes()
-    for (const router of used) sites.setLoss(router, 100)
+    await setPaths(used, 'drop')
     for (const one of processes) kill(one, 'SIGSTOP')
     await setTimeout(10_000)
     for (const one of processes) kill(one, 'SIGCONT')
     await setTimeout(6_000)
-    for (const router of used) sites.setLoss(router, 0)
+    await setPaths(used, 'accept')
     await probesRun()
     await Promise.all(used.map((router) => router.killDaemon()))
     await setTimeout(5_000)
@@ -223,7 +199,7 @@ test('sessions outlive a suspension of their host, and a restart of the daemon o
   }))
 
 test('the route and the exit leave a router that is cut off, and do not return', async (context) => {
-  await using _traffic = await openSession('route')
+  await using _traffic = await openSession(laptop, servers.route)
   await probesRun()
   assert.deepEqual(await Promise.all(ways.map(hopOf)), [shop, shop])
   const beganMs = performance.now()
