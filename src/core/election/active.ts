@@ -6,6 +6,7 @@ import type { HostKey, Instant } from '../base/ids.ts'
 import { Beats } from './beats.ts'
 import type { FollowerRole } from './follower.ts'
 import type { ElectionContext } from './context.ts'
+import { betterHosts, maxReliefAttempts } from './last-choice.ts'
 import type { ActiveState, Status } from './message.ts'
 import type { Peer } from './peer.ts'
 import { type Handover, ActiveTerm, type Rival, type VswitchPeer } from './active-term.ts'
@@ -30,8 +31,10 @@ export class ActiveRole {
   #trialRequests: TrialRequests | null = null
   /** The trial of this host as a successor. */
   #trial: Trial | null = null
-  /** Of the first candidate, while it follows this host after a failover. */
+  /** Of the host that waits for the return of the switch. */
   #returnSurvey: Survey | null = null
+  /** How often the switch was due to return to each host in this term. */
+  readonly #returnAttempts = new Map<HostKey, number>()
 
   constructor(context: ElectionContext, follower: FollowerRole) {
     this.#context = context
@@ -149,6 +152,7 @@ export class ActiveRole {
   peerRestarted(host: HostKey): void {
     const { activeTerm } = this.#context
     this.beats.noteAnswer(host)
+    this.#returnAttempts.delete(host)
     const peer = activeTerm?.peers.get(host)
     if (activeTerm !== null && peer !== undefined) {
       activeTerm.setAcceptsTag(peer, false)
@@ -177,13 +181,13 @@ export class ActiveRole {
     if (activeTerm.state === 'active') {
       if (this.beats.isDue || activeTerm.standby === null)
         activeTerm.chooseStandby(
-          context.candidates,
+          context.candidates.filter((host) => betterHosts(context, activeTerm, host).length === 0),
           (host) => context.peers.get(host)?.currentRttMs ?? 0,
           now
         )
       if (!context.isEligible(context.self)) this.handoff(null)
       if (ticked && this.beats.isDue && !activeTerm.isPinned) this.#trialRequests?.check()
-      this.#returnToFirstCandidate(activeTerm)
+      this.#returnSwitch(activeTerm)
       this.#resolveRivals(activeTerm)
       this.#advanceHandover(activeTerm)
     } else if (activeTerm.state === 'offer') this.#checkOffer(activeTerm)
@@ -309,24 +313,35 @@ export class ActiveRole {
   }
 
   /**
-   * Returns the switch to the first candidate after a failover, once that host has followed for long enough. A host that
+   * Returns the host that should get the switch, and for how long it must follow first: a better host if this one is a last
+   * choice, or else the first candidate after a failover.
+   */
+  #returnTarget(activeTerm: ActiveTerm): { readonly host: HostKey | undefined; readonly delayMs: number } {
+    const { candidates, self } = this.#context
+    const better = activeTerm.isPinned ? [] : betterHosts(this.#context, activeTerm, self)
+    if (better.length === 0) return { host: candidates[0], delayMs: activeTerm.returnDelayMs }
+    const host = better.find((one) => (this.#returnAttempts.get(one) ?? 0) < maxReliefAttempts)
+    return { host, delayMs: returnDelayMs }
+  }
+
+  /**
+   * Hands the switch to the target of a return, once that host has followed for long enough. A host that
    * was lossy or slow in that time would soon lose the switch again, and a far one would slow down all others.
    */
-  #returnToFirstCandidate(activeTerm: ActiveTerm): void {
-    const { candidates, now } = this.#context
-    const [first] = candidates
-    const peer = first === undefined ? undefined : activeTerm.peers.get(first)
-    const returns =
-      peer !== undefined &&
-      activeTerm.returnDelayMs < Infinity &&
-      activeTerm.nearFollowers.includes(peer.host)
+  #returnSwitch(activeTerm: ActiveTerm): void {
+    const { now } = this.#context
+    const { host, delayMs } = this.#returnTarget(activeTerm)
+    const peer = host === undefined ? undefined : activeTerm.peers.get(host)
+    const returns = peer !== undefined && delayMs < Infinity && activeTerm.nearFollowers.includes(peer.host)
+    if (activeTerm.returnsTo !== host) this.#returnSurvey = null
     activeTerm.returnsTo = returns ? peer.host : null
     if (!returns || activeTerm.handover !== null || activeTerm.rivals.size > 0) return
     if (this.#returnSurvey === null || this.#returnSurvey.since < peer.followingSince)
       this.#returnSurvey = new Survey([this.#context.peers.get(peer.host) as Peer], now)
-    if (now < peer.followingSince + activeTerm.returnDelayMs) return
+    if (now < peer.followingSince + delayMs) return
     // If the handover fails, the full delay passes before the next attempt.
     peer.followingSince = now
+    this.#returnAttempts.set(peer.host, (this.#returnAttempts.get(peer.host) ?? 0) + 1)
     if (this.#returnSurvey.holdsForMost(isBadShare, now)) return
     this.#startHandover(activeTerm, {
       successor: peer.host,
@@ -401,6 +416,7 @@ export class ActiveRole {
     const activeTerm = new ActiveTerm(context.nextTerm(), state, context.tags, context.now, fastBeatsUntil)
     context.activeTerm = activeTerm
     this.#trialRequests = new TrialRequests(context, activeTerm)
+    this.#returnAttempts.clear()
     this.beats.startTerm()
     return activeTerm
   }

@@ -61,6 +61,7 @@ export class ElectionContext {
   portsVersion = 0
   /** As in the input `configure`. */
   mayRest = false
+  lastChoices: ReadonlySet<HostKey> = new Set()
   effects: ElectionEffect<ElectionMessage>[] = []
   #eligible: readonly HostKey[] = []
   #ranks = new Map<HostKey, number>()

@@ -160,6 +160,7 @@ export class Election {
         return
       case 'configure':
         context.mayRest = input.mayRest === true
+        context.lastChoices = new Set(input.lastChoices)
         this.#candidates.connected = input.connected ?? []
         this.#setHosts([...input.eligible, ...input.members])
         this.#setEligible(input.eligible)

@@ -56,6 +56,8 @@ export type ElectionInput<M> =
       readonly eligible: readonly HostKey[]
       /** First candidates whose daemons are connected to this host's: they live, even without a trunk. */
       readonly connected?: readonly HostKey[]
+      /** Eligible hosts that leave their roles to earlier ones (last-choice.ts). */
+      readonly lastChoices?: readonly HostKey[]
       readonly members: readonly HostKey[]
       /** Hosts that may announce a MAC; absent: every member may announce any. */
       readonly owners?: MacOwners

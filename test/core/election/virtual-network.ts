@@ -88,6 +88,7 @@ export class Network {
   now = 0
   readonly #options: NetworkOptions
   #candidates: readonly HostKey[]
+  #lastChoices: readonly HostKey[] = []
   #events: { readonly at: number; readonly order: number; readonly run: () => void }[] = []
   #order = 0
   #state: number
@@ -160,6 +161,7 @@ export class Network {
     this.#feed(this.host(index), {
       kind: 'configure',
       eligible: this.#candidates,
+      lastChoices: this.#lastChoices,
       members,
       owners,
       slowdown
@@ -171,6 +173,12 @@ export class Network {
     this.#candidates = indexes.map((index) => this.host(index).key)
     for (const { index } of this.living)
       if (!ignoring.includes(index)) this.setOwners(index, this.#options.owners ?? null)
+  }
+
+  /** Changes the candidates on all hosts to these, followed by the last choices. */
+  setLastChoices(earlier: readonly number[], lastChoices: readonly number[]): void {
+    this.#lastChoices = lastChoices.map((index) => this.host(index).key)
+    this.setCandidates([...earlier, ...lastChoices])
   }
 
   /** Replaces the ports of a host. */
