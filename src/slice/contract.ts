@@ -123,6 +123,8 @@ export interface SliceSpec {
     readonly eligible?: readonly HostId[]
     /** Those of `hosts` whose daemons are connected to this one, if `eligible` is given. */
     readonly connected?: readonly HostId[]
+    /** As in core/records/vswitch-order.ts. */
+    readonly lastChoices?: readonly HostId[]
     /**
      * All vNICs of the vLAN with the hosts that may run their entity, in order: only these may announce its MAC.
      * Absent: all members may announce any MAC.

@@ -346,6 +346,7 @@ export class Slice {
       lan: this.#lanKey(lan.name),
       candidates: (lan.eligible ?? lan.hosts).map((host) => this.#keyOf(host)),
       ...(lan.connected && { connected: lan.connected.map((host) => this.#keyOf(host)) }),
+      ...(lan.lastChoices && { lastChoices: lan.lastChoices.map((host) => this.#keyOf(host)) }),
       members: Array.from(members, (host) => this.#keyOf(host)),
       ...(lan.ports === undefined ? {} : { owners: this.#owners(lan.ports) }),
       ...(lan.access === undefined ? {} : { access: this.#access(lan.access) }),

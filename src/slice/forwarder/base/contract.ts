@@ -121,6 +121,7 @@ export type Command =
       /** The hosts that may become the vSwitch, in order. */
       readonly candidates: readonly HostKey[]
       readonly connected?: readonly HostKey[]
+      readonly lastChoices?: readonly HostKey[]
       readonly members: readonly HostKey[]
       /** MACs and the hosts that may announce them; absent: every member may announce any MAC. */
       readonly owners?: readonly (readonly [Mac, MacOwner])[]

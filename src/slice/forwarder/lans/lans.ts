@@ -208,6 +208,7 @@ export class Lans {
       kind: 'configure',
       eligible,
       connected,
+      lastChoices: command.lastChoices ?? [],
       members,
       owners,
       mayRest,
