@@ -69,7 +69,7 @@ export async function openHost(
   const eventLog = openEventLog(dir, daemonLog)
   const log = limitRepeats(daemonLog, () => performance.now())
   const settings = await Settings.load(dir, hostMemoryMiB)
-  const host = await loadHost(dir, identity, () => settings.limits)
+  const host = await loadHost(dir, identity, settings)
   if (reserve.hasBorrowed)
     eventLog.add('disk-full', null, `the disk of ${dir} is full; the daemon started with its reserve`)
   if (settings.notice !== null) eventLog.add('settings', null, settings.notice)

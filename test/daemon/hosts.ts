@@ -238,7 +238,7 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
   await using undo = new AsyncDisposableStack()
   const identity = await loadIdentity(dir)
   const settings = await Settings.load(dir, hostMemoryMiB)
-  const host = await loadHost(dir, identity, () => settings.limits)
+  const host = await loadHost(dir, identity, settings)
   // Fake slices have all drivers, whatever this computer lacks.
   Object.assign(host, { missingDrivers: () => withSettings(new Map(), settings.limits) })
   const store = undo.adopt(await openStore(joinPath(dir, 'store')), (one) => one.close())

@@ -21,6 +21,7 @@ import { edgeTrunks, fullMeshHosts } from '../base/trunk-limits.ts'
 import { hostsRowsOf, withoutPrefixLength } from '../layout/addresses.ts'
 import { isAttached, isDevice } from '../layout/doors.ts'
 import { type RouteGraph, routeGraphOf } from '../layout/shortest-paths.ts'
+import { type VswitchOrder, vswitchOrder } from '../records/vswitch-order.ts'
 import { type Endpoint, multihomedOf } from '../routing/reachable-names.ts'
 import type { Spec, SpecEntity, SpecLan, SpecNic } from '../spec/spec.ts'
 import { canBeWire, endsOf, type WireEnd } from '../wires/wired-lans.ts'
@@ -47,6 +48,7 @@ export interface LocalPart {
     /** As in slice/contract.ts. */
     readonly eligible?: readonly HostId[]
     readonly connected?: readonly HostId[]
+    readonly lastChoices?: readonly HostId[]
     /** Its vNICs, the hosts that may run them, and the highest valid claim of each. */
     readonly ports: readonly {
       readonly entity: string
@@ -114,7 +116,13 @@ function isSamePart(part: LocalPart, applied: LocalPart | null): boolean {
   if (part.lans === applied.lans && part.peers === applied.peers) return true
   const hosts = ({ peers, lans }: LocalPart): unknown => [
     peers,
-    lans.map((lan) => [lan.hosts, lan.members, lan.connected ?? []])
+    lans.map((lan) => [
+      lan.hosts,
+      lan.members,
+      lan.connected ?? [],
+      lan.eligible ?? [],
+      lan.lastChoices ?? []
+    ])
   ]
   return isDeepEqual(hosts(part), hosts(applied))
 }
@@ -125,14 +133,15 @@ export function localPart(
   { version, hash }: Pick<LocalPart, 'version' | 'hash'>,
   spec: Spec,
   claims: ReadonlyMap<string, number>,
-  macOf: MacOf
+  macOf: MacOf,
+  order: VswitchOrder | null = null
 ): LocalPart | null {
   const entities = spec.entities.flatMap((entity) => {
     const claim = claims.get(entity.name)
     return claim === undefined ? [] : [{ ...machineSpecOf(spec, entity, macOf), claim }]
   })
   const membersOf = new Map(spec.lans.map((lan) => [lan.name, lanMembers(spec, lan.name)]))
-  const lans = lansOf(self, spec, membersOf)
+  const lans = lansOf(self, spec, membersOf, order)
   if (entities.length === 0 && lans.length === 0) return null
   const wires = new Set(spec.lans.flatMap((lan) => (canBeWire(spec, lan) ? lan.name : [])))
   const slowdown = slowdownOf([...membersOf].filter(([lan]) => !wires.has(lan)).map(([, members]) => members))
@@ -156,6 +165,7 @@ export function localPart(
         ...withoutUnknownFields(lan),
         hosts,
         ...eligible,
+        ...(order?.lan === lan.name && { lastChoices: order.lastChoices }),
         members,
         ports,
         ...(isPrivate && { isPrivate }),
@@ -269,19 +279,25 @@ export function trunkPeers<T>(self: T, candidates: readonly T[], members: readon
 }
 
 /** Returns the vLANs of a host, with their trusted candidates. */
-function lansOf(self: HostId, spec: Spec, membersOf: ReadonlyMap<string, readonly HostId[]>): Spec['lans'] {
+function lansOf(
+  self: HostId,
+  spec: Spec,
+  membersOf: ReadonlyMap<string, readonly HostId[]>,
+  order: VswitchOrder | null
+): Spec['lans'] {
   return spec.lans.flatMap((lan) => {
     const members = membersOf.get(lan.name) ?? []
-    return members.includes(self) ? [{ ...lan, hosts: trustedCandidates(spec, lan, members) }] : []
+    if (!members.includes(self)) return []
+    return { ...lan, hosts: order?.lan === lan.name ? order.hosts : trustedCandidates(spec, lan, members) }
   })
 }
 
 /** Returns the hosts to which a host needs connections for its VIOLINs: for their gossip, and for the keys of its trunks. */
-export function violinPeers({ violins }: MeshView, self: HostId): HostId[] {
+export function violinPeers({ violins, members }: MeshView, self: HostId): HostId[] {
   return [...violins.values()].flatMap(({ spec, holders }) => {
     if (spec === null) return []
     const membersOf = new Map(spec.lans.map((lan) => [lan.name, lanMembers(spec, lan.name)]))
-    const trunks = lansOf(self, spec, membersOf).flatMap(({ name, hosts }) =>
+    const trunks = lansOf(self, spec, membersOf, vswitchOrder(spec, members)).flatMap(({ name, hosts }) =>
       trunkPeers(self, hosts, membersOf.get(name) ?? [])
     )
     return [...holderNeighbours(holders, self), ...trunks]

@@ -34,6 +34,8 @@ export const hostCapabilities = {
   ipv6Off: { name: 'ipv6-off', version: 1 },
   /** Rare signs of life are enough for it at present (records/quiet.ts). */
   quiet: { name: 'quiet', version: 1 },
+  /** It neither lends nor relays, so it avoids the roles of a private network (records/vswitch-order.ts). */
+  lastChoice: { name: 'last-choice', version: 1 },
   /** It has ids for machines with `users:`. */
   subordinateIds: { name: 'subordinate-ids', version: 1 },
   /** Its operator permits machines with `usr: host`. */

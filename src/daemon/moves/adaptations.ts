@@ -11,6 +11,7 @@ import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { expectedRunner, hostWithFiles } from '#core/run/claims.ts'
+import { vswitchOrder } from '#core/records/vswitch-order.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { Settings } from '../local/settings.ts'
@@ -71,6 +72,7 @@ export class Adaptations {
     const needs = await this.#parts.images.needsOf(spec.entities.map(({ name, image }) => [name, image.hash]))
     const roundTrip = roundTripsBetween(members, measuredRoundTrips(trunks)) ?? (() => 0)
     const runs = records.view.runs.get(violin.id) ?? new Map()
+    const order = vswitchOrder(spec, records.view.members)
     const adaptation = this.#byViolin.getOrInsertComputed(violin.id, () => new Adaptation())
     const move = adaptation.check(
       {
@@ -84,7 +86,10 @@ export class Adaptations {
         candidates: (lan) => {
           // The owner chose another list of candidates, and their order.
           if (!hasUsualCandidates(spec, lan)) return []
-          const available = lan.hosts.filter((host) => hosts.get(host)?.available === true)
+          const { hosts: eligible = lan.hosts, lastChoices = [] } = order?.lan === lan.name ? order : {}
+          const available = eligible.filter(
+            (host) => hosts.get(host)?.available === true && !lastChoices.includes(host)
+          )
           return switchCandidates(available, lanMembers(spec, lan.name))
         },
         hasRoom: (id, router) => {

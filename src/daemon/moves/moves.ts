@@ -18,6 +18,7 @@ import { hasOverlay, lacksOverlays } from '#core/files/copies.ts'
 import { expectedKeeper } from '#core/files/kept-files.ts'
 import { assertNoLoss } from '#core/files/trash.ts'
 import { waitsForItsFolders } from '#core/files/mirrored-folders.ts'
+import { vswitchOrder } from '#core/records/vswitch-order.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
 import { sharedMoveWarnings } from '#core/run/shared-folders.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -373,9 +374,10 @@ export class Moves {
     }
     const target = to === undefined ? null : findMember(to, records).id
     const members = lanMembers(violin.spec as Spec, lan)
-    const eligible = trustedCandidates(violin.spec as Spec, specLan, members).filter(
-      (host) => !records.isOlderHost(host)
-    )
+    const order = vswitchOrder(violin.spec as Spec, records.view.members)
+    const trusted =
+      order?.lan === lan ? order.hosts : trustedCandidates(violin.spec as Spec, specLan, members)
+    const eligible = trusted.filter((host) => !records.isOlderHost(host))
     const living = eligible.filter((host) => peers.stateOf(host) !== 'dead')
     const candidates = [...new Set([eligible, living].flatMap((hosts) => switchCandidates(hosts, members)))]
     if (target !== null && !candidates.includes(target)) {

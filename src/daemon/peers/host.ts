@@ -61,6 +61,8 @@ export interface Host {
   /** Returns the drivers that it lacks or keeps for its own VIOLINs. Its record announces these as missing. */
   missingForOthers(): MissingDrivers
   sharesUsr(): boolean
+  /** Returns whether this host runs machines of other owners, or relays for other hosts. */
+  servesOthers(): boolean
   /** Returns whether slices that start now get no jail. */
   runsWithoutJail(): boolean
   /** Whether criu can save and continue the programs of machines. */
@@ -70,12 +72,15 @@ export interface Host {
   readonly memoryMiB: number
 }
 
+type HostLimits = Pick<Limits, 'allow' | 'netns' | 'shareUsr' | 'withoutJail'>
+
 /** Derives the owner chain from the stored membership. An expired membership is accepted. */
 export async function loadHost(
   dir: string,
   identity: Identity,
-  limits: () => Pick<Limits, 'netns' | 'shareUsr' | 'withoutJail'>
+  settings: { readonly limits: HostLimits; readonly relay: boolean }
 ): Promise<Host> {
+  const limits = (): HostLimits => settings.limits
   const { chain } = identity
   let missing = findMissingDrivers()
   let further = identity.furtherOwners
@@ -99,6 +104,7 @@ export async function loadHost(
     missingForOthers: (): MissingDrivers => missingForOthers(host.missingDrivers(), limits()),
     runsWithoutJail: () => runsWithoutJail(limits()),
     sharesUsr: () => limits().shareUsr,
+    servesOthers: () => limits().allow?.length !== 0 || settings.relay,
     acceleration: findAcceleration,
     savesMemory: (await criuProblem()) === null,
     memoryMiB: hostMemoryMiB,
@@ -158,6 +164,7 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
         ...(host.acceleration() === 'kvm' ? [] : (['kvm'] as const)),
         ...(!missing.has('netns') && hasSubordinateIds() ? [] : (['subordinateIds'] as const)),
         ...(host.sharesUsr() ? [] : (['sharedUsr'] as const)),
+        ...(host.servesOthers() ? (['lastChoice'] as const) : []),
         ...(host.runsWithoutJail() ? [] : (['withoutJail'] as const)),
         ...(host.hasBackup() ? [] : (['backedUp'] as const)),
         ...(isIpv6Off() ? [] : (['ipv6Off'] as const)),

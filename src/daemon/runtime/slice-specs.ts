@@ -2,9 +2,11 @@
 import { activeRules, firstEnd } from '#core/spec/path-rules.ts'
 import { ascii, hex, macOf } from '#core/base/derive.ts'
 import type { HostId } from '#core/base/ids.ts'
+import { type VswitchOrder, vswitchOrder } from '#core/records/vswitch-order.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { MacOf } from '#core/routing/dnsmasq.ts'
 import { type LocalPart, localPart, withConnectedHosts, withoutHosts } from '#core/run/reconcile.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
 import type { TopologyFiles } from '../images/topology-files.ts'
@@ -12,10 +14,11 @@ import { withStartScript } from '#process/services/start-script.ts'
 import type { Records } from '../records/records.ts'
 import type { Claims } from './claims.ts'
 
-/** A configuration, and the record and claims from which it was generated. */
+/** A configuration, and the record, claims and order from which it was generated. */
 interface GeneratedPart {
   readonly hash: string
   readonly claims: ReadonlyMap<string, number>
+  readonly order: VswitchOrder | null
   readonly part: LocalPart | null
   /** The next end of a partition or delay. */
   readonly validUntil: number
@@ -48,16 +51,30 @@ export class SliceSpecs {
     const self = this.#self
     if (spec === null) return null
     let cached = this.#parts.get(spec)
-    const { now } = this.#records
-    if (cached?.hash !== violin.hash || !areSameClaims(cached.claims, claims) || now >= cached.validUntil) {
+    const { now, view } = this.#records
+    const order = vswitchOrder(spec, view.members)
+    if (
+      cached?.hash !== violin.hash ||
+      !areSameClaims(cached.claims, claims) ||
+      !isDeepEqual(cached.order, order) ||
+      now >= cached.validUntil
+    ) {
       const faults = activeRules(spec.faults ?? [], now)
       const ended = (spec.faults?.length ?? 0) - faults.length
       const ofRecord = violin.spec === violin.signedSpec ? violin.hash : effectiveHash(violin.hash, spec)
       const hash = ended === 0 ? ofRecord : `${ofRecord} without ${ended} faults`
-      const part = localPart(self, { version, hash }, ended === 0 ? spec : { ...spec, faults }, claims, macs)
+      const part = localPart(
+        self,
+        { version, hash },
+        ended === 0 ? spec : { ...spec, faults },
+        claims,
+        macs,
+        order
+      )
       cached = {
         hash: violin.hash,
         claims,
+        order,
         validUntil: firstEnd(faults),
         part: part && { ...part, entities: part.entities.map(withStartScript) }
       }

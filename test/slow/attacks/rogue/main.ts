@@ -22,11 +22,10 @@ setInterval(() => undefined, 1_000)
 async function act(): Promise<Record<string, number>> {
   const until = performance.now() + Number(seconds) * 1000
   if (name === 'half-open') return halfOpen(ip, target.port, until)
-  const self = await loadHost(dir, await loadIdentity(dir), () => ({
-    netns: true,
-    shareUsr: false,
-    withoutJail: false
-  }))
+  const self = await loadHost(dir, await loadIdentity(dir), {
+    limits: { allow: null, netns: true, shareUsr: false, withoutJail: false },
+    relay: true
+  })
   if (name === 'sit') return stayConnected({ self, target, until, words })
   if (name === 'eclipse') return eclipse({ self, target, until, words })
   if (name === 'relay') return replayHalves({ self, target, until, words })
