@@ -11,7 +11,7 @@ import { dialInParallel } from './connections/dial.ts'
 import { streamDuplex } from './streams/duplex.ts'
 import { MembersOnly } from './membership/members-only.ts'
 import { Gossip } from './gossip.ts'
-import { queryOften, type WithSocket } from './connections/lan-discovery.ts'
+import { discoverOnLan } from './connections/lan-discovery.ts'
 import { LastReceived } from './connections/last-received.ts'
 import { Membership } from './membership/membership.ts'
 import { createNode, protocolPrefix, startNode } from './node.ts'
@@ -155,19 +155,20 @@ class Libp2pMesh implements Mesh {
     }
     this.#handleRelaying()
     this.startDialling()
-    const { mdns } = node.services
-    if (mdns === undefined) return
-    mdns.addEventListener('peer', ({ detail: { id, multiaddrs } }) => {
-      const peer = hostIdOfPeer(id)
+    if (this.#options.mdns) this.#discoverOnLan()
+  }
+
+  #discoverOnLan(): void {
+    const { meshId, log } = this.#options
+    const isQuiet = (): boolean => this.#pingMonitor.isQuiet
+    const onPeer = (id: HostId, addresses: readonly string[]): void => {
       // A quiet host would close such a connection again, and dial it at the next announcement.
       const hasEnough = this.members().length >= this.#bounds.enoughConnections
-      if (hasEnough && !this.isMember(peer) && this.#pingMonitor.isQuiet) return
-      this.#redial?.discovered({ id: peer, addresses: multiaddrs.map(String) })
-    })
-    queryOften(
-      mdns as WithSocket,
-      this.#options.meshId,
-      () => this.#pingMonitor.isQuiet,
+      if (hasEnough && !this.isMember(id) && isQuiet()) return
+      this.#redial?.discovered({ id, addresses })
+    }
+    discoverOnLan(
+      { meshId, log, self: this.self, addresses: () => this.addresses(), isQuiet, onPeer },
       this.#closing.signal
     )
   }

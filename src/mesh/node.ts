@@ -24,7 +24,6 @@ import { gossipService } from './gossip.ts'
 import { localIps } from './interfaces.ts'
 import { hostIdOfPeer, privateKeyOfSeed } from './peer.ts'
 import { silentLogger } from './silent-logger.ts'
-import { lanDiscovery } from './connections/lan-discovery.ts'
 import { writeWhole } from './connections/whole-writes.ts'
 import { withoutLateFrames } from './streams/late-frames.ts'
 import { withRoundRobin } from './streams/round-robin.ts'
@@ -32,7 +31,6 @@ import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
 import type {
   Connection,
   MultiaddrConnection,
-  PeerDiscovery,
   PeerStore,
   StreamMuxerFactory,
   Upgrader
@@ -62,7 +60,6 @@ export interface Services extends Record<string, unknown> {
   /** Turns streams to a relay into connections. */
   readonly upgrader: Upgrader
   readonly transports: Transports
-  readonly mdns?: PeerDiscovery
 }
 
 /**
@@ -124,8 +121,7 @@ export async function createNode(
       gossip: gossipService(membersOnly),
       dht: dht.service(dhtProtocol(prefix), membersOnly),
       upgrader: ({ upgrader }: { upgrader: Upgrader }) => upgrader,
-      transports: transportsOf,
-      ...(options.mdns ? { mdns: lanDiscovery(options.meshId) } : {})
+      transports: transportsOf
     }
   })
   skipRequestProtocols(node.peerStore, prefix)
