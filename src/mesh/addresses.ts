@@ -27,7 +27,7 @@ export function withPeer(id: HostId, addresses: readonly string[]): readonly str
 }
 
 /** Returns an address without the peer id at its end. */
-export function withoutPeer(address: Multiaddr): string {
+export function withoutPeer(address: Multiaddr | string): string {
   return address.toString().replace(/\/p2p\/[^/]+$/, '')
 }
 

@@ -51,6 +51,8 @@ export interface MeshOptions {
   readonly refusalReason?: (peer: HostId, presented: Uint8Array) => Uint8Array | null
   /** Called with the reason when a peer refuses this host's membership. */
   readonly onRefused?: (reason: Uint8Array, peer: HostId) => void
+  /** Returns the name of a peer for errors. Default: its id. */
+  readonly nameOf?: (peer: HostId) => string
   /** Returns whether a peer has left the mesh. Its addresses are not dialled. */
   readonly hasLeft?: (peer: HostId) => boolean
   /** Returns known peers. All are dialled at the start and without a connection, and one at a time with too few. */
@@ -97,6 +99,8 @@ export interface RarePings {
 
 export interface Mesh {
   readonly self: HostId
+  /** Returns the name of a peer for errors; its id if no name is known. */
+  nameOf(peer: HostId): string
   /** Returns the addresses at which other hosts can dial this host, with `/p2p/ID`. */
   addresses(): readonly string[]
   /** Returns the members with an open, verified connection. */

@@ -15,7 +15,7 @@ import { discoverOnLan } from './connections/lan-discovery.ts'
 import { LastReceived } from './connections/last-received.ts'
 import { Membership } from './membership/membership.ts'
 import { createNode, protocolPrefix, startNode } from './node.ts'
-import { hostIdOfPeer, peerIdOf } from './peer.ts'
+import { hostIdOfPeer, nameOfPeer, peerIdOf } from './peer.ts'
 import { mismatchError, PrivateNetwork } from './connections/network-key.ts'
 import { PlainSockets } from './connections/plain-sockets.ts'
 import { PingMonitor } from './connections/ping-monitor.ts'
@@ -117,7 +117,7 @@ class Libp2pMesh implements Mesh {
       switchedConnection: (connection) => this.#announceMember(connection)
     })
     this.#gossip = new Gossip(node.services.gossip, options.log)
-    this.#requests = new Requests(this.membership, options.log, this.#closing.signal)
+    this.#requests = new Requests(this.membership, options, this.#closing.signal)
     this.#pingMonitor = new PingMonitor(
       {
         membership: this.membership,
@@ -173,6 +173,10 @@ class Libp2pMesh implements Mesh {
     )
   }
 
+  nameOf(peer: HostId): string {
+    return nameOfPeer(this.#options, peer)
+  }
+
   addresses(): readonly string[] {
     return this.#node.getMultiaddrs().map(String)
   }
@@ -221,7 +225,7 @@ class Libp2pMesh implements Mesh {
         const mismatch = this.#privateNetwork.takeMismatch(address)
         if (mismatch !== null) throw mismatchError(address, mismatch)
       }
-      const message = `no answer at ${addresses.join(', ') || 'no address'}`
+      const message = `no answer at ${[...new Set(addresses.map(withoutPeer))].join(', ') || 'no address'}`
       throw new ViolinError(
         'nobody-reachable',
         message,
@@ -238,7 +242,7 @@ class Libp2pMesh implements Mesh {
   async connect(peer: HostId, addresses: readonly string[], signal: AbortSignal): Promise<void> {
     const noAddressError = new ViolinError(
       'nobody-reachable',
-      `no address of ${peer} is known`,
+      `no address of ${this.nameOf(peer)} is known`,
       'check that its daemon runs'
     )
     const direct =
@@ -386,7 +390,7 @@ class Libp2pMesh implements Mesh {
       })
       return this.#duplex(stream, peer, protocol)
     } catch (error: unknown) {
-      throw requestError(error, peer, name, signal)
+      throw requestError(error, this.nameOf(peer), name, signal)
     }
   }
 
@@ -508,7 +512,11 @@ class Libp2pMesh implements Mesh {
       newestConnection(this.membership.connectionsOf(peer)) ??
       newestConnection(this.#node.getConnections(peerIdOf(peer)))
     if (connection === undefined)
-      throw new ViolinError('nobody-reachable', `${peer} is not connected`, 'check that its daemon runs')
+      throw new ViolinError(
+        'nobody-reachable',
+        `${this.nameOf(peer)} is not connected`,
+        'check that its daemon runs'
+      )
     this.#pingMonitor.expectAnswer(connection)
     return connection
   }

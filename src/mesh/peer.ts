@@ -7,6 +7,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { PeerId, PrivateKey } from '@libp2p/interface'
+import type { MeshOptions } from './contract.ts'
 
 /** The DER encoding of an Ed25519 private key begins with these bytes (RFC 8410). */
 const pkcs8Prefix = Buffer.from('302e020100300506032b657004220420', 'hex')
@@ -20,6 +21,11 @@ export function privateKeyOfSeed(seed: Uint8Array): PrivateKey {
 
 export function hostIdOfPeer(peer: PeerId): HostId {
   return peer.toString() as HostId
+}
+
+/** Returns the name of a peer for errors; its id if no name is known. */
+export function nameOfPeer({ nameOf }: Pick<MeshOptions, 'nameOf'>, peer: HostId): string {
+  return nameOf?.(peer) ?? peer
 }
 
 /** Throws ViolinError `unknown-host` if the text is not a peer id. */

@@ -83,7 +83,7 @@ export class ImageExchange {
     this.#mesh = mesh
     this.#store = store
     mesh.serve('image', { maxRequestBytes: 1_024 }, async (body, from) => {
-      const request = decodeJson(body, partProtocol.question, from)
+      const request = decodeJson(body, partProtocol.question, () => mesh.nameOf(from))
       const { image, layer, piece } = request
       if (!this.#permitted.has(`${from} ${image}`) && !(await canFetch(from, image)))
         throw new ViolinError(

@@ -28,14 +28,14 @@ export { encodeJson, parseJsonBytes }
  * Parses and checks a message, without the fields that only a newer release knows; throws ViolinError `refused` with the
  * name of the sender.
  */
-export function decodeJson<T>(bytes: Uint8Array, schema: z.ZodType<T>, from: HostId): T {
+export function decodeJson<T>(bytes: Uint8Array, schema: z.ZodType<T>, sender: () => string): T {
   const message = parseJsonBytes(bytes)
   const strict = schema.safeParse(message)
   const parsed = strict.success || !removeUnknown(message, strict.error) ? strict : schema.safeParse(message)
   if (parsed.success) return parsed.data
   throw new ViolinError(
     'refused',
-    `${from} sent an invalid message`,
+    `${sender()} sent an invalid message`,
     'run the same release of violin on both hosts'
   )
 }
@@ -59,10 +59,16 @@ export function jsonProtocol<Q, A>(
     question,
     answer,
     ask: async (mesh, peer, sent, signal) =>
-      decodeJson(await mesh.request(peer, name, encodeJson(sent), signal), answer, peer),
+      decodeJson(await mesh.request(peer, name, encodeJson(sent), signal), answer, () => mesh.nameOf(peer)),
     serve: (mesh, respond) =>
       mesh.serve(name, { maxRequestBytes }, async (body, from, signal) =>
-        encodeJson(await respond(decodeJson(body, question, from), from, signal))
+        encodeJson(
+          await respond(
+            decodeJson(body, question, () => mesh.nameOf(from)),
+            from,
+            signal
+          )
+        )
       )
   }
   jsonProtocols.set(name, protocol)

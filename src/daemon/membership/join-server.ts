@@ -212,7 +212,7 @@ export class JoinServer {
     if (isInvalidChain(chain)) return
     this.#grants.add(chain, name, records.now)
     this.#parts.admittedHosts.add(chain, name)
-    eventLog.add('admitted', null, `${from} joined with an invite`)
+    eventLog.add('admitted', null, `${name} (${from}) joined with an invite`)
   }
 }
 

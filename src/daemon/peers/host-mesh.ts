@@ -54,6 +54,7 @@ export function createHostMesh(
     },
     refusalReason: (peer, presented) => records.membership.exclusionProof(peer, presented),
     onRefused: (why, peer) => records.learnExclusion(why, host.chain, peer),
+    nameOf: (peer) => records.nameOf(peer) ?? peer,
     hasLeft: (peer) => records.membership.hasLeft(peer),
     knownPeers: () => (localMembership(host, records) === 'revoked' ? [] : knownPeers(host, records, store)),
     announce: options.announce ?? [],

@@ -136,10 +136,7 @@ export class Peers {
 
   /** Returns the display name of a host, also of a former member; its id if no name is known. */
   nameOf(host: HostId): string {
-    const { records } = this.#options
-    const key = publicKeyOf(host)
-    const record = key === null ? null : (records.set.get('host', key, '') ?? records.former.hostOf(key))
-    return record?.body.name ?? this.#formerNames.get(host) ?? host
+    return this.#options.records.nameOf(host) ?? this.#formerNames.get(host) ?? host
   }
 
   isRevoked(host: HostId): boolean {

@@ -471,6 +471,13 @@ export class Records {
     return host !== this.#self && isOlderHost(this.view.members.get(host)?.body)
   }
 
+  /** Returns the name in the last record of a host, also in an expired one; null: there is none. */
+  nameOf(host: HostId): string | null {
+    const key = publicKeyOf(host)
+    const record = key === null ? null : (this.set.get('host', key, '') ?? this.former.hostOf(key))
+    return record?.body.name ?? null
+  }
+
   /** Returns whether the record of a member announces a capability. */
   hasCapability(host: HostId, capability: HostCapability): boolean {
     return hasCapability(this.view.members.get(host)?.body, capability)

@@ -2,7 +2,6 @@
 import type { Duplex } from 'node:stream'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId } from '#core/base/ids.ts'
 import { sessionFrames, sessionFrameType } from '#core/base/session.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
 import { LineSplitter } from '#slice/json-lines.ts'
@@ -34,7 +33,7 @@ export function sendLogs(stream: Duplex, batches: AsyncIterable<readonly Machine
 }
 
 /** Yields the batches of {@link sendLogs}. Throws ViolinError. */
-export async function* receiveLogs(stream: Duplex, from: HostId): AsyncGenerator<MachineLine[]> {
+export async function* receiveLogs(stream: Duplex, sender: string): AsyncGenerator<MachineLine[]> {
   const splitter = new LineSplitter()
   let batch: MachineLine[] = []
   let bytes = 0
@@ -42,7 +41,7 @@ export async function* receiveLogs(stream: Duplex, from: HostId): AsyncGenerator
     if (type === sessionFrameType.exit) return
     splitter.push(Buffer.from(payload))
     for (let text = splitter.next(); text !== null; text = splitter.next()) {
-      const { lines, endsBatch } = decodeJson(Buffer.from(text), message, from)
+      const { lines, endsBatch } = decodeJson(Buffer.from(text), message, () => sender)
       batch.push(...lines)
       for (const one of lines) bytes += one.text.length
       // Each machine's share of the limits is rounded up to whole records.

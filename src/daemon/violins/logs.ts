@@ -139,7 +139,7 @@ class Reading {
     assertUpgraded(records, host, 'stores no logs')
     return receiveLogs(
       addAbortSignal(this.#signal, await sessions.openRemote(violin.id, host, request)),
-      host
+      peers.nameOf(host)
     )
   }
 

@@ -8,7 +8,7 @@ import { performance } from 'node:perf_hooks'
 import { asError, ViolinError } from '#core/base/errors.ts'
 import { answerTimeout } from '../limits/answer-timeout.ts'
 import { hangUpMs, maxMembershipExchanges } from '../bounds.ts'
-import { hostIdOfPeer } from '../peer.ts'
+import { hostIdOfPeer, nameOfPeer } from '../peer.ts'
 import { answerExchange, initiateExchange } from './membership-exchange.ts'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { HostId } from '#core/base/ids.ts'
@@ -41,7 +41,7 @@ interface State {
   timer: NodeJS.Timeout
 }
 
-type Options = Pick<MeshOptions, 'presentation' | 'admit' | 'refusalReason' | 'onRefused' | 'log'>
+type Options = Pick<MeshOptions, 'presentation' | 'admit' | 'refusalReason' | 'onRefused' | 'nameOf' | 'log'>
 
 export class Membership {
   readonly protocol: string
@@ -114,7 +114,8 @@ export class Membership {
     await state.settled
     if (!this.isMember(state.peer) && !state.presented) await this.#presentAgain(state)
     if (this.isMember(state.peer)) return
-    if (state.outcome === 'refused' || state.outcome === 'failed') throw notMemberError(state)
+    if (state.outcome === 'refused' || state.outcome === 'failed')
+      throw notMemberError(nameOfPeer(this.#options, state.peer), state)
   }
 
   /**
@@ -298,7 +299,7 @@ export class Membership {
   }
 }
 
-function notMemberError({ peer, outcome }: State): ViolinError {
+function notMemberError(peer: string, { outcome }: State): ViolinError {
   return outcome === 'refused'
     ? new ViolinError(
         'not-a-member',

@@ -19,7 +19,7 @@ import {
   readRequestMs
 } from '../bounds.ts'
 import { pipeableStream } from './pipeable-stream.ts'
-import { hostIdOfPeer } from '../peer.ts'
+import { hostIdOfPeer, nameOfPeer } from '../peer.ts'
 import { TokenBucket } from '../limits/token-bucket.ts'
 import { ConcurrencyLimit } from '../limits/concurrency-limit.ts'
 import type { Connection, Stream } from '@libp2p/interface'
@@ -34,18 +34,19 @@ const REFUSED = 1
 const MAX_REFUSAL_BYTES = 4 * 1024
 
 type Answer = Parameters<Mesh['serve']>[2]
+type Options = Pick<MeshOptions, 'log' | 'nameOf'>
 
 export class Requests {
   readonly #membership: Membership
-  readonly #log: MeshOptions['log']
+  readonly #options: Options
   readonly #closing: AbortSignal
   readonly #outgoing = new ConcurrencyLimit<`${HostId} ${string}`>(maxOutgoingRequests, maxQueuedRequests)
   readonly #incoming = new Map<HostId, number>()
   readonly #strangerRequests = new TokenBucket(strangerRequestBurst, strangerRequestsPerSecond)
 
-  constructor(membership: Membership, log: MeshOptions['log'], closing: AbortSignal) {
+  constructor(membership: Membership, options: Options, closing: AbortSignal) {
     this.#membership = membership
-    this.#log = log
+    this.#options = options
     this.#closing = closing
   }
 
@@ -68,7 +69,7 @@ export class Requests {
         release()
       }
     } catch (error: unknown) {
-      throw requestError(error, peer, protocol, both)
+      throw requestError(error, nameOfPeer(this.#options, peer), protocol, both)
     }
   }
 
@@ -132,7 +133,7 @@ export class Requests {
     } catch (error: unknown) {
       signal.throwIfAborted()
       if (!(error instanceof ViolinError))
-        this.#log('request failed', { from, reason: asError(error).message })
+        this.#options.log('request failed', { from, reason: asError(error).message })
       return concat([Uint8Array.of(REFUSED), fromString(JSON.stringify(errorData(error)))])
     }
   }
@@ -174,8 +175,8 @@ function readAnswer(bytes: Uint8Array): Uint8Array {
   throw readError(toString(bytes.subarray(1))) ?? new Error('invalid error in the answer')
 }
 
-/** Converts the error of a failed request. The caller's own abort reason is kept, unless it is a time-out. */
-export function requestError(error: unknown, peer: HostId, protocol: string, signal: AbortSignal): unknown {
+/** Converts the error of a failed request. `peer` is a name. The caller's own abort reason is kept, unless it is a time-out. */
+export function requestError(error: unknown, peer: string, protocol: string, signal: AbortSignal): unknown {
   if (error instanceof ViolinError) return error
   const name = protocol.split('/').at(-2) ?? protocol
   if (signal.aborted) {

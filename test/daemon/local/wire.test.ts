@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as z from 'zod'
-import type { HostId } from '#core/base/ids.ts'
 import { decodeJson, encodeJson } from '#daemon/local/wire.ts'
 
 const schema = z.strictObject({ rows: z.array(z.strictObject({ name: z.string() })) })
-const decode = (value: unknown): unknown => decodeJson(encodeJson(value), schema, 'peer' as HostId)
+const decode = (value: unknown): unknown => decodeJson(encodeJson(value), schema, () => 'peer')
 
 test('a message with fields of a newer release is read without them', () => {
   const newer = { rows: [{ name: 'a', colour: 1 }, { name: 'b' }], more: { of: 'it' } }

@@ -638,9 +638,9 @@ const json: Target = {
     let taken = false
     for (const shape of Object.values(shapes)) {
       try {
-        const value = decodeJson<unknown>(bytes, shape as never, ids[0] as HostId)
+        const value = decodeJson<unknown>(bytes, shape as never, () => 'peer')
         // An accepted value must be accepted again after encoding.
-        decodeJson<unknown>(encodeJson(value), shape as never, ids[0] as HostId)
+        decodeJson<unknown>(encodeJson(value), shape as never, () => 'peer')
         if (shape === relayedHalf) isSignedByAuthor(value as RelayedKeyShare)
         taken = true
       } catch (error: unknown) {
@@ -673,7 +673,7 @@ const ownerRequests: Target = {
   weight: 1,
   decode(bytes) {
     try {
-      const shaped = decodeJson(bytes, signedRequest, ids[0] as HostId)
+      const shaped = decodeJson(bytes, signedRequest, () => 'peer')
       guard().verify('handoff', shaped, z.unknown(), { host: ids[0] as HostId, needs: 'owner' })
       return true
     } catch (error: unknown) {

@@ -57,7 +57,7 @@ const requestsAndAnswers: Target = {
       for (const schema of [question, answer])
         try {
           // An accepted value must be accepted again after encoding.
-          decodeJson(encodeJson(decodeJson(bytes, schema, sender)), schema, sender)
+          decodeJson(encodeJson(decodeJson(bytes, schema, () => sender)), schema, () => sender)
           taken = true
         } catch (error: unknown) {
           if (!(error instanceof ViolinError) || error.code !== 'refused') throw error
