@@ -11,8 +11,8 @@ import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, signRequest, signedRequest } from '../peers/owner-request.ts'
 import { jsonProtocol } from '../local/wire.ts'
 
-/** Time limit for a handoff on another host. */
-const handoffTimeoutMs = 15_000
+/** Time limit for a handoff on another host. It exceeds that of the slice, whose error is more precise. */
+const handoffTimeoutMs = 20_000
 const pinTries = 20
 const pinPauseMs = 250
 
@@ -45,13 +45,24 @@ export class Handoffs {
 
   /** Hands over a vSwitch that is active on this host; `to` null: to the next candidate. Throws ViolinError. */
   async handoffHere(violin: ViolinId, lan: string, to: HostId | null): Promise<HandoffResult> {
-    const slice = this.#parts.slices.get(violin)
-    if (slice !== null) return slice.call('handoff', { lan, to })
-    throw new ViolinError(
-      'not-running-here',
-      'no machine of the VIOLIN runs on this host',
-      'see `violin show`'
-    )
+    const { slices, peers } = this.#parts
+    const slice = slices.get(violin)
+    if (slice === null)
+      throw new ViolinError(
+        'not-running-here',
+        'no machine of the VIOLIN runs on this host',
+        'see `violin show`'
+      )
+    try {
+      return await slice.call('handoff', { lan, to })
+    } catch (error: unknown) {
+      if (to === null || errorData(error).code !== 'timeout') throw error
+      throw new ViolinError(
+        'timeout',
+        `${peers.nameOf(to)} has not taken over the vSwitch of ${lan}`,
+        'check that host with `violin show NAME`, and try again'
+      )
+    }
   }
 
   /**

@@ -34,6 +34,7 @@ const failureWindowMs = 60_000
 /** Time-outs of a status request and of a handoff. */
 const statusMs = 1_000
 const handoffMs = 15_000
+const handoffAgainMs = 250
 
 export type LanSpec = Omit<Extract<Command, { kind: 'lan' }>, 'kind' | 'threads'> & {
   /** Number of its forwarding thread. */
@@ -335,8 +336,12 @@ export class ForwarderClient {
     }
     const timer = setTimeout(() => resolve(null), handoffMs)
     this.#watchers.add(watch)
-    this.#post(lan, { kind: 'handoff', lan, to })
+    const request = (): void => this.#post(lan, { kind: 'handoff', lan, to })
+    // The election ignores the request while the successor does not follow, as a new candidate whose slice still starts.
+    const repetition = setInterval(request, handoffAgainMs)
+    request()
     return promise.finally(() => {
+      clearInterval(repetition)
       clearTimeout(timer)
       this.#watchers.delete(watch)
     })
