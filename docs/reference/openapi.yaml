@@ -3913,7 +3913,8 @@ paths:
       summary: Offers a vLAN to the owner of another host, or withdraws the offer and detaches the machines and
         hosts that used it
       description: Offers a vLAN to the owner of another host, or withdraws the offer and detaches the machines and
-        hosts that used it.
+        hosts that used it. If that host asks to join the private network, this approves or refuses its
+        request.
       requestBody:
         required: true
         content:
@@ -7374,6 +7375,8 @@ components:
             - host-unjailed
             - identity-damaged
             - jails-unavailable
+            - join-requested
+            - join-waiting
             - lab-edits-rejected
             - lab-machine-waiting
             - lab-mirror-behind
@@ -8229,6 +8232,26 @@ components:
           type: number
         expiresAt:
           type: string
+    JoinRequestRow:
+      description: A host that asks to join a private network.
+      type: object
+      required:
+        - name
+        - id
+        - lan
+        - expiresAt
+      properties:
+        name:
+          type: string
+        id:
+          description: The id of the host, which is its public key.
+          type: string
+        lan:
+          description: The vLAN whose offer approves the host.
+          type: string
+        expiresAt:
+          description: ISO 8601.
+          type: string
     LeftBehind:
       description: Something that came from a revoked host or key, and outlasts it.
       type: object
@@ -8488,6 +8511,14 @@ components:
         open:
           description: Whether this host can join by itself.
           type: boolean
+        awaitsApproval:
+          description: This host has asked to join, and joins by itself when an owner approves.
+          const: true
+        requests:
+          description: "The hosts that wait for the approval of this owner; absent: none."
+          type: array
+          items:
+            $ref: "#/components/schemas/JoinRequestRow"
     NetworkRules:
       type: object
       required:
@@ -8645,6 +8676,14 @@ components:
         open:
           description: Whether this host can join by itself.
           type: boolean
+        awaitsApproval:
+          description: This host has asked to join, and joins by itself when an owner approves.
+          const: true
+        requests:
+          description: "The hosts that wait for the approval of this owner; absent: none."
+          type: array
+          items:
+            $ref: "#/components/schemas/JoinRequestRow"
     Ownership:
       description: The owner of a VIOLIN, and the role of this host in it.
       type: object
@@ -8925,6 +8964,8 @@ components:
             - host-unjailed
             - identity-damaged
             - jails-unavailable
+            - join-requested
+            - join-waiting
             - lab-edits-rejected
             - lab-machine-waiting
             - lab-mirror-behind

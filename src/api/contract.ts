@@ -387,7 +387,10 @@ export interface Service extends ClassService, DeviceService, TrashService, Volu
   }): AsyncIterable<Progress>
   /** Renames this host, also in its private networks. */
   rename(request: { readonly name: string }): AsyncIterable<Progress>
-  /** Offers a vLAN to the owner of another host, or withdraws the offer and detaches the machines and hosts that used it. */
+  /**
+   * Offers a vLAN to the owner of another host, or withdraws the offer and detaches the machines and hosts that used it.
+   * If that host asks to join the private network, this approves or refuses its request.
+   */
   offer(request: {
     readonly violin: string
     readonly lan: string

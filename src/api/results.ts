@@ -273,6 +273,21 @@ export interface NetworkRow {
   readonly members: number | null
   /** Whether this host can join by itself. */
   readonly open: boolean
+  /** This host has asked to join, and joins by itself when an owner approves. */
+  readonly awaitsApproval?: true
+  /** The hosts that wait for the approval of this owner; absent: none. */
+  readonly requests?: readonly JoinRequestRow[]
+}
+
+/** A host that asks to join a private network. */
+export interface JoinRequestRow {
+  readonly name: string
+  /** The id of the host, which is its public key. */
+  readonly id: string
+  /** The vLAN whose offer approves the host. */
+  readonly lan: string
+  /** ISO 8601. */
+  readonly expiresAt: string
 }
 
 export interface NetworkMember {

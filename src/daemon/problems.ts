@@ -40,11 +40,13 @@ async function readFacts(
   ])
   return {
     self: host.identity.name,
+    id: host.identity.id,
     isRevoked: localMembership(host, records) === 'revoked',
     lendsByDefault: settings.lendsByDefault,
     hosts,
     keyMismatch,
     networks: hostNetworks.listOwn(),
+    sentRequests: hostNetworks.sentRequests.list(),
     firewalls,
     pages,
     exit,

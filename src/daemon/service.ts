@@ -36,6 +36,12 @@ export function createService(parts: DaemonParts, problems: Service['problems'])
     return { ...(await membership.invites.create(request, network)), otherOpenNetworks }
   }
 
+  async function* offer(request: Request<'offer'>): AsyncGenerator<Progress, void, void> {
+    const refusal = request.withdraw === true ? await hostNetworks.receivedRequests.refuse(request) : null
+    if (refusal === null) yield* attaching.api.offer(request)
+    else yield { kind: 'done', text: refusal }
+  }
+
   const methods: Service = {
     ...membership.api,
     ...hostImages.api,
@@ -50,6 +56,7 @@ export function createService(parts: DaemonParts, problems: Service['problems'])
     ...probing.api,
     ...recovery.api,
     invite,
+    offer,
     problems,
     restoreTrash,
     list: async () =>

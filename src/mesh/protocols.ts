@@ -63,6 +63,7 @@ export interface Protocols {
   // Private networks and offers
   networks: 'the networks that a host can join'
   'network-join': 'joins one'
+  'network-request': 'asks its owner for approval'
   'network-confirm': 'confirms that a name and an address are free in one'
   portal: 'the key and the endpoint of a portal, and the devices that it admits'
   offered: 'adds or removes an entity on an offered vLAN'

@@ -36,6 +36,9 @@ const sections = {
   'bind-grants': { isInBackups: false },
   'lab-folders': { isInBackups: false },
   'lab-sources': { isInBackups: false },
+  /** By the ids of the network and of the host that asks. */
+  'received-join-requests': { isInBackups: false },
+  'sent-join-requests': { isInBackups: false },
   'host-addresses': { isInBackups: false },
   /** `generation` counts the starts. `restored` exists until a restored host has reached another member. */
   daemon: { isInBackups: false }

@@ -71,7 +71,7 @@ const create = defineCommand({
   flags: {
     subnet: textFlag('CIDR', 'Subnet of the private network (default: a free /24 of 10.0.0.0/8)'),
     approve: switchFlag(
-      'Admit each host by `violin offer NAME/lan --to HOST` (default: every member of the mesh can join, since it came by an invite)'
+      'Admit each host by `violin offer NAME/lan --to HOST`; `violin status` lists those that ask (default: every member of the mesh can join, since it came by an invite)'
     ),
     ipv6: {
       kind: 'boolean',
@@ -122,7 +122,7 @@ const join = defineCommand({
   docs: {
     brief: 'Join a private network permanently',
     fullDescription:
-      'With an invite, this host first joins its mesh, and then the network that the invite is for. The daemon finishes a join that is interrupted. Run the command again to wait for that, or to change the options of this host.'
+      'With an invite, this host first joins its mesh, and then the network that the invite is for. The daemon finishes a join that is interrupted, or that waits for approval. Run the command again to wait for that, or to change the options of this host.'
   },
   flags: {
     via: listFlag('ADDRESS', 'Address of a member, if the known ones or those of the invite do not answer'),
@@ -157,7 +157,10 @@ const join = defineCommand({
     const invited = joined?.invitedTo === undefined ? {} : { invitedTo: joined.invitedTo }
     const joining = this.service.joinNetwork({ ...request, ...invited })
     await showProgress(joining, flags.json === true, 'looking for the private network').catch(
-      (error: unknown) => {
+      async (error: unknown) => {
+        // The daemon finishes this join, so no later command would store the choice.
+        if (!isInvite && flags.lend !== undefined && (await awaitsApproval(this, what)))
+          await changeLending(this, flags)
         if (joined === null || joined.repeated === true || !(error instanceof ViolinError)) throw error
         const undo = 'this host is now a member of the mesh, and `violin leave` undoes that'
         throw new ViolinError(error.code, error.message, `${error.remedy}; ${undo}`)
@@ -170,10 +173,18 @@ const join = defineCommand({
   }
 })
 
+async function awaitsApproval({ service }: Context, wanted: string): Promise<boolean> {
+  const rows = await service.networks({}).catch(() => [])
+  return rows.some(
+    (row) => row.awaitsApproval === true && [row.id, row.name, `${row.name}@${row.owner}`].includes(wanted)
+  )
+}
+
 const leave = defineCommand({
   docs: {
     brief: 'Leave a private network',
-    fullDescription: 'Removes its interface, names and routes. The host stays a member of the mesh.'
+    fullDescription:
+      'Removes its interface, names and routes, or withdraws a request to join it. The host stays a member of the mesh.'
   },
   flags: jsonFlag,
   positional: [networkArgument],
@@ -205,13 +216,7 @@ const list = defineCommand({
     const rows = await this.service.networks({})
     if (json === true) return printJson(rows)
     if (rows.length === 0) return printLine('no private networks; create one: violin network create NAME')
-    const cells = rows.map(({ name, owner, subnet, address, detached, members, open }) => [
-      name,
-      detached == null ? (address ?? (open ? 'can join' : 'needs approval')) : 'not attached',
-      subnet,
-      members,
-      owner
-    ])
+    const cells = rows.map((row) => [row.name, stateOf(row), row.subnet, row.members, row.owner])
     print(table(['network', 'this host', 'subnet', 'members', 'owner'], cells))
     for (const row of rows) print(styled(...troubleLines(row)))
   }
@@ -253,6 +258,12 @@ export const network: RouteMap<Context> = buildRouteMap({
   },
   docs: { brief: 'Connect hosts by a permanent private network' }
 })
+
+function stateOf(row: NetworkRow): string {
+  if (row.detached != null) return 'not attached'
+  if (row.awaitsApproval === true) return 'awaits approval'
+  return row.address ?? (row.open ? 'can join' : 'needs approval')
+}
 
 function troubleLines(network: Omit<NetworkRow, 'members'>): readonly Styled[] {
   const { name, detached } = network

@@ -7,11 +7,11 @@ export const offer: Command = defineCommand({
   docs: {
     brief: 'Let another owner connect hosts to a vLAN',
     fullDescription:
-      'The other owner then runs `violin attach NAME/LAN` on that host. --withdraw ends the offer and disconnects those hosts.'
+      'The other owner then runs `violin attach NAME/LAN` on that host. --withdraw ends the offer and disconnects those hosts. In a private network with --approve, an offer approves a host, and --withdraw refuses its request.'
   },
   flags: {
     to: { kind: 'parsed', ...memberArgument, brief: 'The host of the other owner' },
-    withdraw: switchFlag('End the offer'),
+    withdraw: switchFlag('End the offer, or refuse a request to join'),
     ...jsonFlag
   },
   positional: [lanArgument],

@@ -16,6 +16,8 @@ import { finishJoin, isLostMember } from './joins/finish-join.ts'
 import { type InviteScope, inviteScope } from './joins/invite-scope.ts'
 import { NetworkAdmission } from './joins/network-admission.ts'
 import { PendingJoins } from './joins/pending-joins.ts'
+import { ReceivedRequests } from './joins/received-requests.ts'
+import { SentRequests } from './joins/sent-requests.ts'
 import { memberPassages } from './member-passages.ts'
 import { NetworkMemberships } from './network-memberships.ts'
 import { NetworkNames } from './network-names.ts'
@@ -58,6 +60,8 @@ export interface HostNetworks {
   readonly joined: JoinedNetworks
   readonly exits: Exits
   readonly memberships: NetworkMemberships
+  readonly receivedRequests: ReceivedRequests
+  readonly sentRequests: SentRequests
   /** Finishes what an earlier daemon has left open. Must run after this host has published its record. */
   start(): void
   inviteScope(network: string): Promise<InviteScope>
@@ -85,7 +89,9 @@ export function createNetworks(needs: Needs, cleanup: AsyncDisposableStack): Hos
   const joined = new JoinedNetworks({ ...needs, memberships, names, nameService, entries })
   cleanup.defer(() => joined.close())
   topologies.onApplied((violin) => joined.acceptSubnets(violin))
-  const parts = { ...needs, memberships, admission, entries, joined }
+  const receivedRequests = cleanup.adopt(new ReceivedRequests({ ...needs, admission }), (one) => one.close())
+  const sentRequests = cleanup.adopt(new SentRequests(needs), (one) => one.close())
+  const parts = { ...needs, memberships, admission, entries, joined, receivedRequests, sentRequests }
   const exits = cleanup.adopt(new Exits(parts), (one) => one.upkeep.close())
   doors.firewalls.declare(() => memberPassages({ self, memberships, joined, exits: exits.upkeep }))
   const networks = new Networks({ ...parts, exits: exits.upkeep })
@@ -120,21 +126,29 @@ export function createNetworks(needs: Needs, cleanup: AsyncDisposableStack): Hos
     firewalls: async () => ({ warnings: (await firewallProblems()).map(sentenceOf) }),
     networkRules: ({ name }) => showRules(parts, name),
     explainAccess: (question) => Promise.resolve().then(() => explainAccess(parts, question)),
-    exit: async () => ({ use: await exits.upkeep.use() }),
-    useExit: ({ name, exits: wanted = [] }) => exits.use(name, wanted),
-    stopExit: () => exits.stop(),
-    offerExit: ({ name, undo = false }) => exits.offer(name, !undo),
-    allowExit: ({ name, member, undo = false }) => exits.allow(name, member, !undo)
+    ...exitApi(exits)
   }
   return {
     networks,
     joined,
     exits,
     memberships,
+    receivedRequests,
+    sentRequests,
     start,
     inviteScope: (name) => inviteScope(parts, name),
     listOwn: () => listOwnNetworks({ ...parts, exits }),
     firewallProblems,
     api
+  }
+}
+
+function exitApi(exits: Exits): Pick<Service, ExitMethod> {
+  return {
+    exit: async () => ({ use: await exits.upkeep.use() }),
+    useExit: ({ name, exits: wanted = [] }) => exits.use(name, wanted),
+    stopExit: () => exits.stop(),
+    offerExit: ({ name, undo = false }) => exits.offer(name, !undo),
+    allowExit: ({ name, member, undo = false }) => exits.allow(name, member, !undo)
   }
 }

@@ -66,6 +66,7 @@ export async function findNetwork(
         name: violin.name,
         owner: violin.ownerHost,
         ownerName: memberName(peers, violin, violin.ownerHost),
+        owners: [],
         holder: mesh.self,
         subnet: violin.spec?.lans[0]?.subnet ?? null,
         open: true

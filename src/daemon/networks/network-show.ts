@@ -22,6 +22,8 @@ import type { HostParts } from '../peers/host-parts.ts'
 import type { SliceStatus } from '#slice/status.ts'
 import { memberName } from './absent-owner.ts'
 import type { NetworkAdmission } from './joins/network-admission.ts'
+import type { ReceivedRequests } from './joins/received-requests.ts'
+import type { SentRequests } from './joins/sent-requests.ts'
 import { type NetworkMemberships, siteWarnings } from './network-memberships.ts'
 import type { Violins } from '../status/violins.ts'
 import type { Exits } from './exits.ts'
@@ -39,6 +41,8 @@ interface Parts extends HostParts<'host' | 'mesh' | 'records' | 'peers' | 'slice
   readonly violins: Violins
   readonly memberships: NetworkMemberships
   readonly admission: NetworkAdmission
+  readonly receivedRequests: Pick<ReceivedRequests, 'waitingFor'>
+  readonly sentRequests: Pick<SentRequests, 'list'>
   readonly reconciler: Reconciler
   readonly frameContacts: FrameContacts
   readonly joined: Pick<
@@ -50,7 +54,8 @@ interface Parts extends HostParts<'host' | 'mesh' | 'records' | 'peers' | 'slice
 
 /** Returns the networks of this host and of connected members. */
 export async function listNetworks(parts: Parts): Promise<readonly NetworkRow[]> {
-  const { admission } = parts
+  const { admission, sentRequests } = parts
+  const requested = new Set(sentRequests.list().map(({ id }) => id))
   const ownNetworks = listOwnNetworks(parts)
   const others = (await admission.offered()).filter(({ id }) => !ownNetworks.some((one) => one.id === id))
   const rows = [
@@ -63,7 +68,8 @@ export async function listNetworks(parts: Parts): Promise<readonly NetworkRow[]>
       address: null,
       detached: null,
       members: null,
-      open
+      open,
+      ...(requested.has(id) && { awaitsApproval: true as const })
     }))
   ]
   return rows.toSorted(byName)
@@ -167,6 +173,7 @@ function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
       ? `it has no settings for it, as after a restore; run \`violin network join ${violin.name}\``
       : (joined.detachedReason(violin.id, name) ?? missingVswitch(violin.spec as Spec))
   const detached = ownEntity === undefined ? null : detachedReason(ownEntity)
+  const requests = parts.receivedRequests.waitingFor(violin.id)
   const network: NetworkRow = {
     name: violin.name,
     id: violin.id,
@@ -179,7 +186,8 @@ function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
     address: ownEntity === undefined ? null : ownAddress(ownEntity),
     detached,
     members: entities.filter(isAttached).length,
-    open: true
+    open: true,
+    ...(requests.length > 0 && { requests })
   }
   return withDiagnoses(network, {
     trouble: detached === null ? vswitchTrouble(violin, parts) : null,

@@ -33,7 +33,8 @@ import { assertHasDriver } from '../peers/drivers.ts'
 import type { AttachmentsParts, Attachments } from '../attach/attachments.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { Topologies } from '../violins/topologies.ts'
-import { needsOffer, type NetworkAdmission } from './joins/network-admission.ts'
+import type { NetworkAdmission } from './joins/network-admission.ts'
+import type { SentRequests } from './joins/sent-requests.ts'
 import { assertUsableSubnets } from './joins/usable-subnets.ts'
 import {
   type NetworkMembership,
@@ -56,6 +57,7 @@ const askAgainMs = 100
 export interface NetworksParts extends AttachmentsParts {
   readonly attachments: Attachments
   readonly admission: NetworkAdmission
+  readonly sentRequests: Pick<SentRequests, 'assertApproved'>
   readonly memberships: NetworkMemberships
   readonly joined: JoinedNetworks
   readonly changes: ViolinEditor
@@ -132,7 +134,7 @@ export class Networks {
     const network = await findNetwork(this.#parts, request)
     const { name, subnet } = network
     await assertUsableSubnets({ name, ...(subnet === null ? {} : { subnet }) }, options)
-    if (!network.open) throw needsOffer(name, network.ownerName, host.identity.name)
+    await this.#parts.sentRequests.assertApproved(network, request)
     yield {
       kind: 'step',
       text: `found the private network ${network.name} of ${network.ownerName}`

@@ -76,6 +76,14 @@ export const problemCodes = {
     severity: 'warning',
     meaning: 'A part of a private network fails on this host, such as its names or routes.'
   },
+  'join-requested': {
+    severity: 'warning',
+    meaning: 'A host asks to join a private network of this host, and waits for approval.'
+  },
+  'join-waiting': {
+    severity: 'warning',
+    meaning: 'This host has asked to join a private network, and waits for the approval of its owner.'
+  },
   'forwarding-disabled': {
     severity: 'warning',
     meaning: 'This host offers routes, but its kernel forwards no packets.'

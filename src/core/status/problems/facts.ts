@@ -10,12 +10,15 @@ import type { Problem } from './problem.ts'
 export interface Facts {
   /** Name of this host. */
   readonly self: string
+  /** Id of this host. */
+  readonly id: string
   readonly isRevoked: boolean
   readonly lendsByDefault: boolean
   readonly hosts: readonly HostFacts[]
   /** Null: no member has rejected the network key since the daemon started. */
   readonly keyMismatch: Diagnosis | null
   readonly networks: readonly NetworkFacts[]
+  readonly sentRequests: readonly SentRequestFacts[]
   readonly firewalls: readonly Problem[]
   /** A check for each class whose pages the daemon is to serve. */
   readonly pages: readonly Check[]
@@ -46,11 +49,27 @@ export interface NetworkFacts {
   readonly name: string
   readonly address: string | null
   readonly detached: string | null
+  readonly requests?: readonly ReceivedRequestFacts[]
   readonly diagnoses?: {
     readonly trouble?: Diagnosis
     readonly failures?: readonly Problem[]
     readonly routeWarnings?: readonly Diagnosis[]
   }
+}
+
+/** A host that asks to join a private network of this owner. */
+export interface ReceivedRequestFacts {
+  readonly name: string
+  readonly id: string
+  readonly lan: string
+  readonly expiresAt: string
+}
+
+/** A private network that this host has asked to join. */
+export interface SentRequestFacts {
+  readonly name: string
+  readonly owner: string
+  readonly expiresAt: string
 }
 
 export interface ExitFacts {

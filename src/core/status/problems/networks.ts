@@ -1,7 +1,8 @@
 /** Checks the private networks of this host, and the exit that it uses. */
 import { unblockRemedy } from '../../doors/exit-guard.ts'
 import { type Check, checkOf, found, passed } from './check.ts'
-import type { ExitFacts, Facts, NetworkFacts } from './facts.ts'
+import type { ExitFacts, Facts, NetworkFacts, ReceivedRequestFacts } from './facts.ts'
+import { type Problem, problemOf } from './problem.ts'
 
 /** Returns the subject of the problems of a private network. */
 export function networkSubject(name: string): string {
@@ -25,6 +26,29 @@ function checkNetwork({ name, address, detached, diagnoses = {} }: NetworkFacts)
     return [found('network-detached', subject, { detail: detached, remedy })]
   }
   return address === null ? [] : [passed(subject, `attached as ${address}`), ...limitations]
+}
+
+/** Returns the command that approves a host. It has the key, because another host could take the name. */
+export function approvalCommand(network: string, { lan, id }: ReceivedRequestFacts): string {
+  return `violin offer ${network}/${lan} --to ${id}`
+}
+
+export function joinRequestProblems({ id, networks, sentRequests }: Facts): Problem[] {
+  const received = networks.flatMap(({ name, requests = [] }) =>
+    requests.map((request) =>
+      problemOf('join-requested', networkSubject(name), {
+        detail: `${request.name} asks to join, with the key ${request.id}; the request expires on ${request.expiresAt}`,
+        remedy: `approve with \`${approvalCommand(name, request)}\`, or add --withdraw to refuse`
+      })
+    )
+  )
+  const sent = sentRequests.map(({ name, owner, expiresAt }) =>
+    problemOf('join-waiting', networkSubject(name), {
+      detail: `this host waits for approval, with the key ${id}; the request expires on ${expiresAt}`,
+      remedy: `see \`violin status\` on ${owner}, or withdraw the request: violin network leave ${name}`
+    })
+  )
+  return [...received, ...sent]
 }
 
 export function exitChecks({ exit }: Facts): Check[] {

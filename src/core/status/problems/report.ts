@@ -11,7 +11,7 @@ import {
   pathProblems
 } from './members.ts'
 import { membershipChecks } from './membership.ts'
-import { exitChecks, networkChecks } from './networks.ts'
+import { exitChecks, joinRequestProblems, networkChecks } from './networks.ts'
 import type { Problem } from './problem.ts'
 import { violinProblems } from './violins.ts'
 
@@ -31,6 +31,7 @@ const checkProducers: readonly ((facts: Facts) => readonly Check[])[] = [
 ]
 
 const problemProducers: readonly ((facts: Facts) => readonly Problem[])[] = [
+  joinRequestProblems,
   memberProblems,
   lendingProblems,
   pathProblems,

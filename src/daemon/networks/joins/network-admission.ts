@@ -67,6 +67,8 @@ export interface OfferedNetwork {
   readonly name: string
   readonly owner: HostId
   readonly ownerName: string
+  /** The owners that have answered. */
+  readonly owners: readonly HostId[]
   /** The host that has its records: the owner, or another member. */
   readonly holder: HostId
   readonly subnet: string | null
@@ -115,9 +117,11 @@ export class NetworkAdmission {
         })
     )
     // Several hosts answer for one network; the answer of an owner counts.
-    const isOwners = ({ owner, holder }: OfferedNetwork): number => Number(owner === holder)
-    const all = answers.flat().toSorted((a, b) => isOwners(a) - isOwners(b))
-    return [...new Map(all.map((one) => [one.id, one])).values()]
+    return Array.from(Map.groupBy(answers.flat(), ({ id }) => id).values()).flatMap((same) => {
+      const ofOwners = same.filter(({ owner, holder }) => owner === holder)
+      const network = ofOwners.at(-1) ?? same.at(-1)
+      return network === undefined ? [] : { ...network, owners: ofOwners.map(({ owner }) => owner) }
+    })
   }
 
   /**
@@ -169,7 +173,7 @@ export class NetworkAdmission {
     const networks = [...records.view.violins.values()].flatMap((violin) => {
       const { id, name, ownerHost } = violin
       const subnet = violin.spec?.lans[0]?.subnet ?? null
-      const spec = this.#ownNetwork(violin)
+      const spec = this.ownNetwork(violin)
       if (spec === null && violin.spec?.admit === 'members')
         return [
           {
@@ -187,7 +191,7 @@ export class NetworkAdmission {
   }
 
   /** Returns the spec of a private network of this owner; null: the VIOLIN is none. */
-  #ownNetwork(violin: ViolinView | undefined): Spec | null {
+  ownNetwork(violin: ViolinView | undefined): Spec | null {
     const { violins, memberships } = this.#parts
     if (violin?.spec == null || !violins.isMine(violin)) return null
     const spec = memberships.withAdmission(violin.id, violin.spec)
@@ -207,18 +211,13 @@ export class NetworkAdmission {
       )
     assertRecentHost(records, from)
     const violin = records.view.violins.get(id)
-    const spec = this.#ownNetwork(violin)
+    const spec = this.ownNetwork(violin)
     if (spec !== null && mayJoin(spec, from))
       return this.admit(id, from, { ...wanted, routes: checkOfferedRoutes(wanted.routes) })
-    throw needsOffer(violin?.name ?? 'the private network', peers.nameOf(self), peers.nameOf(from))
+    throw new ViolinError(
+      'refused',
+      `${violin?.name ?? 'the private network'} admits only hosts that its owner approves`,
+      'repeat the command to ask for that'
+    )
   }
-}
-
-/** Returns the error for a network that admits only hosts with an offer. */
-export function needsOffer(network: string, owner: string, host: string): ViolinError {
-  return new ViolinError(
-    'refused',
-    `${network} admits only hosts that its owner approves`,
-    `run on ${owner}, and then join again: violin offer ${network}/lan --to ${host}`
-  )
 }

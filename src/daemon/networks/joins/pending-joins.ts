@@ -18,6 +18,7 @@ import {
 } from '../../local/pending-joins-file.ts'
 import { ReconcileLoop } from '../../local/reconcile-loop.ts'
 import { finishJoin, type FinishJoinParts } from './finish-join.ts'
+import { AwaitsApprovalError, type SentRequests } from './sent-requests.ts'
 import type { NetworkMemberships } from '../network-memberships.ts'
 import type { Networks } from '../networks.ts'
 import type { OwnEntries } from '../own-entries.ts'
@@ -30,6 +31,7 @@ type Step = Extract<Progress, { kind: 'step' }>
 interface Parts extends FinishJoinParts {
   readonly dir: string
   readonly networks: Pick<Networks, 'join' | 'leave' | 'hasJoined'>
+  readonly sentRequests: Pick<SentRequests, 'start' | 'withdraw'>
   readonly memberships: NetworkMemberships
   readonly entries: Pick<OwnEntries, 'pending'>
   readonly eventLog: EventLog
@@ -56,9 +58,10 @@ export class PendingJoins {
 
   /** Resumes the stored joins. Commands wait for this. */
   async start(): Promise<void> {
-    const { dir, host, records } = this.#parts
+    const { dir, host, records, sentRequests } = this.#parts
     for (const join of await loadPendingJoins(dir)) this.#joins.set(keyOf(join.request), join)
     if (isEphemeral(host.chain)) this.#unlisten = records.onChange(() => this.#returnAfterAbsence())
+    sentRequests.start((request) => this.#addApproved(request))
     this.#started.resolve()
     this.#resume()
   }
@@ -101,15 +104,24 @@ export class PendingJoins {
 
   /** Leaves a network, or ends the attempts to join it. Throws ViolinError. */
   async *leave(name: string): AsyncGenerator<Progress, void, void> {
-    const { networks } = this.#parts
+    const { networks, sentRequests } = this.#parts
     await this.#started.promise
     const keys = [name, ''].filter((key) => this.#joins.has(key))
     for (const key of keys) {
       using _turn = await this.#turn(key)
       await this.#set(key, null)
     }
-    if (keys.length === 0 || networks.hasJoined({ name })) yield* networks.leave(name)
+    const wasPending = (await sentRequests.withdraw(name)) || keys.length > 0
+    if (!wasPending || networks.hasJoined({ name })) yield* networks.leave(name)
     else yield { kind: 'done', text: `this host no longer tries to join ${name}` }
+  }
+
+  /** Continues a join that an owner has approved. Returns false while another one has its key. */
+  async #addApproved(request: JoinNetworkRequest): Promise<boolean> {
+    if (this.#joins.has(keyOf(request))) return false
+    await this.#set(keyOf(request), pendingJoin(request))
+    this.#resume()
+    return true
   }
 
   /** Tries once. The join stays pending only after a transient error, or if the caller leaves. */
@@ -155,7 +167,7 @@ export class PendingJoins {
         if (row.kind === 'done') eventLog.add('network-joined', null, row.text)
         else if (row.kind === 'step') steps.push(row)
     } catch (error: unknown) {
-      if (isTransient(error) || this.#loop.isClosed) return
+      if (isTransient(error) || error instanceof AwaitsApprovalError || this.#loop.isClosed) return
       const { message, remedy } = errorData(error)
       eventLog.add(
         'network-not-joined',

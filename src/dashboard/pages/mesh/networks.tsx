@@ -1,9 +1,10 @@
 /** The private networks. Listing the members of a network can cause traffic, so they are requested only while it is expanded. */
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { NetworkMember, NetworkRow } from '#api/results.ts'
+import type { JoinRequestRow, NetworkMember, NetworkRow } from '#api/results.ts'
 import { counted } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
+import { approvalCommand } from '#core/status/problems/networks.ts'
 import { describePath } from '#picture/path.ts'
 import { ask } from '../../state/api.ts'
 import { usePolled } from '../../state/polled.ts'
@@ -32,26 +33,54 @@ export function Networks(): VNode {
 }
 
 function Network({ network }: { readonly network: NetworkRow }): VNode {
-  const { name, subnet, owner, members, detached, trouble, open } = network
+  const { name, subnet, owner, members, detached, trouble, requests = [] } = network
   const [isExpanded, setExpanded] = useState(false)
-  const size = members === null ? (open ? 'can join' : 'needs approval') : counted(members, 'member')
+  const size = members === null ? admissionOf(network) : counted(members, 'member')
   return (
     <details onToggle={({ currentTarget }) => setExpanded(currentTarget.open)}>
       <summary>
         <b>{printable(name)}</b>{' '}
         <span class="dim">{printable(`${subnet ?? ''} · ${size} · of ${owner}`)}</span>
         {detached !== null && <span class="broken"> not attached</span>}
-        {trouble !== undefined && <span class="broken"> no vSwitch</span>}
+        {trouble !== undefined && <span class="broken"> no vSwitch</span>}{' '}
+        {requests.length > 0 && <span class="badge">{`${requests.length} waiting`}</span>}
       </summary>
       <Problem text={detached ?? trouble ?? ''} />
+      {requests.map((request) => (
+        <JoinRequest key={request.id} network={name} request={request} />
+      ))}
       {isExpanded && members !== null && <NetworkMembers id={network.id} />}
-      {members === null && (
+      {members === null && network.awaitsApproval !== true && (
         <>
-          <p class="dim">{`Only its members see each other. To join${open ? '' : ' after its owner approved'}:`}</p>
+          <p class="dim">{`Only its members see each other. To ${network.open ? 'join' : 'ask its owner'}:`}</p>
           <code class="command">{printable(`violin network join ${name} --no-lend`)}</code>
         </>
       )}
     </details>
+  )
+}
+
+function admissionOf({ open, awaitsApproval }: NetworkRow): string {
+  if (awaitsApproval === true) return 'awaits approval'
+  return open ? 'can join' : 'needs approval'
+}
+
+/** Has no button, so that a leaked address of the dashboard cannot admit a host. */
+function JoinRequest({
+  network,
+  request
+}: {
+  readonly network: string
+  readonly request: JoinRequestRow
+}): VNode {
+  return (
+    <>
+      <p>
+        <b>{printable(request.name)}</b> asks to join. Compare its key, and approve with this command, or add{' '}
+        <code>--withdraw</code> to refuse:
+      </p>
+      <code class="command">{printable(approvalCommand(network, request))}</code>
+    </>
   )
 }
 

@@ -24,7 +24,9 @@ function host(name: string, rest: Partial<HostFacts> = {}): HostFacts {
 const healthy: Facts = {
   self: 'here',
   isRevoked: false,
+  id: 'ID',
   lendsByDefault: false,
+  sentRequests: [],
   hosts: [host('here'), host('there')],
   keyMismatch: null,
   networks: [],
