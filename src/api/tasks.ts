@@ -18,7 +18,7 @@ export interface Tasks {
   /** Fails unless `replace-mesh` is possible. `state` is the answer of the daemon; null: none runs. */
   'sole-mesh': [{ readonly token: string; readonly state: StoredState | null }, SoleMesh]
   /** Joins, and gives up a mesh that has only this host. */
-  'replace-mesh': [JoinOptions & { readonly token: string }, Rejoined]
+  'replace-mesh': [ReplaceOptions & { readonly token: string }, Rejoined]
   build: [{ readonly image: string; readonly own: object | null }, BuiltImage]
   kernel: [object, BuiltKernel]
   import: [ImportOptions, ImportResult]
@@ -67,6 +67,13 @@ export interface JoinOptions extends FoundOptions {
   readonly network?: JoinNetworkRequest | undefined
 }
 
+export interface ReplaceOptions extends JoinOptions {
+  /** Whether the operator has agreed to give up a mesh that is in use. */
+  readonly givesUp: boolean
+  /** Whether the host lends if its operator has made no choice. */
+  readonly mayLend: boolean
+}
+
 export interface Joined {
   readonly id: HostId
   readonly name: string
@@ -102,6 +109,8 @@ export interface SoleMesh {
   readonly violins: readonly string[]
   /** Whether it has kept files, shared folders or checkpoints. */
   readonly hasFiles: boolean
+  /** What the operator may still need, such as `the VIOLIN hello`; empty: the mesh is unused. */
+  readonly uses: readonly string[]
 }
 
 export interface Rejoined extends Joined {

@@ -27,9 +27,10 @@ import {
   parseListen,
   prepareJoin,
   saveVia,
-  joinMesh
+  joinMesh,
+  type SubnetCheck
 } from './membership/founding.ts'
-import { cloneOptions, replaceIdentity } from './recovery/new-identity.ts'
+import { cloneOptions, finishReplacement, replaceIdentity } from './recovery/new-identity.ts'
 import { logsToJournal, openDaemonLog } from './local/daemon-log.ts'
 import { listFirst } from '#core/base/list-first.ts'
 
@@ -73,23 +74,28 @@ const changingSettings = z.strictObject({
 const readingBackup = z.strictObject({ file: z.string(), passphrase: z.string().nullable() })
 const restoring = founding.pick({ listen: true, announce: true }).extend({ file: z.string() })
 
+const checkSubnets: SubnetCheck = async (subnets, routes) => {
+  const { assertUsableSubnets } = await import('./networks/joins/usable-subnets.ts')
+  await assertUsableSubnets(subnets, routes)
+}
+
 /** Tasks import the API's schemas and the daemon's parts only if they need them, so that the others start quickly. */
 const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]> } = {
   init: async (dir) => foundMesh(dir, await options(founding)),
   id: prepareJoin,
   async join(dir) {
     const { token, ...rest } = await options(joining)
-    return joinMesh(dir, token, rest, async (subnets, routes) => {
-      const { assertUsableSubnets } = await import('./networks/joins/usable-subnets.ts')
-      await assertUsableSubnets(subnets, routes)
-    })
+    await finishReplacement(dir)
+    return joinMesh(dir, token, rest, checkSubnets)
   },
   via: (dir) => options(joining.pick({ via: true })).then(({ via }) => saveVia(dir, via)),
   async rejoin(dir) {
     const { token, ...rest } = await options(joining)
     await resumeGuard(dir)
     const { trashCloneFiles } = await import('./recovery/clone-files.ts')
-    return replaceIdentity(dir, token, await cloneOptions(dir, rest), () => trashCloneFiles(dir))
+    return replaceIdentity(dir, token, await cloneOptions(dir, rest), {
+      trashFiles: () => trashCloneFiles(dir)
+    })
   },
   async 'sole-mesh'(dir) {
     const { storedState } = await import('#api/requests.ts')
@@ -100,9 +106,9 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
     return describeSoleMesh(dir, token, state)
   },
   async 'replace-mesh'(dir) {
-    const { token, ...rest } = await options(joining)
+    const { token, ...rest } = await options(joining.extend({ givesUp: z.boolean(), mayLend: z.boolean() }))
     const { replaceSoleMesh } = await import('./recovery/sole-mesh.ts')
-    return replaceSoleMesh(dir, token, rest)
+    return replaceSoleMesh(dir, token, rest, checkSubnets)
   },
   build: (dir) => options(building).then(({ image, own }) => buildImage(dir, image, own)),
   kernel: buildKernelImage,

@@ -55,22 +55,20 @@ export async function warnOfOtherName({ service }: Context, { name }: NewHost): 
 
 /**
  * Joins the mesh of an invite unless this host is a member, and starts the daemon, which joins the private network.
- * Returns the network that the invite names, and whether the host was a member before. Throws ViolinError.
+ * `replaceMesh` joins instead if the host is in another mesh. Returns the network that the invite names, and whether the
+ * host was a member before. Throws ViolinError.
  */
 export async function joinMesh(
   context: Context,
   token: string,
   options: NewHost & Pick<JoinOptions, 'network'>,
-  beforeStart: () => Promise<void>
+  beforeStart: () => Promise<void>,
+  replaceMesh: () => Promise<Joined>
 ): Promise<Pick<Joined, 'invitedTo' | 'repeated'>> {
   const joining = runDaemonTask('join', context.dir, { token, ...options })
   const joined = await withProgressLine('contacting members of the mesh', joining).catch((error: unknown) => {
     if (errorData(error).code !== 'already-initialised') throw error
-    throw new ViolinError(
-      'already-initialised',
-      'this host is already a member of another mesh',
-      'use another folder (--dir), or `violin leave` first'
-    )
+    return replaceMesh()
   })
   if (joined.repeated !== true) reportLine(`${joined.name} joined the mesh`)
   reportOtherInvite(joined)
@@ -108,14 +106,10 @@ export async function finishJoin({ service }: Context): ReturnType<Context['serv
 }
 
 /** Stops the daemon, and joins as a new host. After a failure the former host runs as before. Throws ViolinError. */
-export async function replaceHost(
-  context: Context,
-  task: 'rejoin' | 'replace-mesh',
-  options: JoinOptions & { readonly token: string }
-): Promise<Rejoined> {
+export async function replaceHost(context: Context, replace: () => Promise<Rejoined>): Promise<Rejoined> {
   const wasRunning = await stopDaemon(context)
   try {
-    return await withProgressLine('contacting members of the mesh', runDaemonTask(task, context.dir, options))
+    return await withProgressLine('contacting members of the mesh', replace())
   } catch (error: unknown) {
     if (wasRunning) await startDaemon(context.dir)
     throw error
@@ -172,8 +166,11 @@ export async function startDaemon(dir: string): Promise<void> {
   reportLine('the daemon runs until the next reboot; for a service: docs/install.md')
 }
 
-/** Throws ViolinError `needs-root` before an ordinary user starts a daemon that cannot create network devices. */
-export async function assertRoot({ dir }: Context): Promise<void> {
-  if (process.getuid?.() === 0 || (await isServing(dir))) return
+/**
+ * Throws ViolinError `needs-root` before an ordinary user starts a daemon that cannot create network devices.
+ * `restartsDaemon`: the command replaces a running daemon.
+ */
+export async function assertRoot({ dir }: Context, restartsDaemon: boolean = false): Promise<void> {
+  if (process.getuid?.() === 0 || (!restartsDaemon && (await isServing(dir)))) return
   throw new ViolinError('needs-root', 'only root can create network devices', 'run the command with sudo')
 }

@@ -5,7 +5,6 @@ import { lendingNotice } from '#core/status/exposure.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { runDaemonTask } from '#client/base/program.ts'
-import { isMember } from '#client/base/systemd.ts'
 import { reportParagraph } from '#terminal/print.ts'
 import type { FlagsOf } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
@@ -18,37 +17,60 @@ export const lendFlag = {
     kind: 'boolean',
     optional: true,
     brief:
-      'Let other members run their machines on this host (default: a new host asks; in a script it lends)'
+      'Let other members run their machines on this host (default: ask a host that has no other members yet; in a script it lends, unless it replaces its mesh)'
   }
 } as const
+
+export type LendingFlags = FlagsOf<typeof lendFlag> & JsonFlag
 
 /** Machines that a question names. */
 const maxNamed = 5
 
 /**
- * Takes the choice from the flag, or asks for that of a new host. Returns the step that stores it, which belongs between
- * the creation of the host and the start of its daemon. Both throw ViolinError.
+ * Takes the choice from the flag, or asks for that of a host that has no other members yet. Returns the step that stores
+ * it, which belongs between the creation of the host and the start of its daemon. Both throw ViolinError.
  */
 export async function chooseLending(
   context: Context,
-  flags: FlagsOf<typeof lendFlag> & JsonFlag
+  flags: LendingFlags,
+  isAlone: boolean
 ): Promise<() => Promise<void>> {
   const { lend } = flags
   if (lend !== undefined) return () => storeChoice(context, lend, flags)
-  if (isMember(context.dir) || !(await lendsByDefault(context))) return () => Promise.resolve()
+  if (!isAlone || !(await lendsByDefault(context))) return () => Promise.resolve()
   if (!canAsk(flags))
     return async () => reportParagraph(`warning: ${lendingNotice}; choose with --lend or --no-lend`)
-  reportParagraph(`If you lend this computer, ${lendingNotice}. The private network does not need that.`)
-  const answer = await ask('Lend this computer?')
-  if (answer === null) throw new ViolinError('refused', 'not answered', 'use --lend or --no-lend')
+  const answer = await askToLend(
+    `If you lend this computer, ${lendingNotice}. The private network does not need that.`
+  )
   return () => storeChoice(context, answer, flags)
 }
 
-/** Applies the flag to a running host. Throws ViolinError. */
-export async function changeLending(
+/**
+ * As {@link chooseLending}, for a host that replaces its mesh. The replacement ends its lending, so only a yes
+ * needs to be stored. The caller applies the flag.
+ */
+export async function chooseLendingAfterReplacement(
   context: Context,
-  flags: FlagsOf<typeof lendFlag> & JsonFlag
-): Promise<void> {
+  flags: LendingFlags,
+  mayAsk: boolean
+): Promise<() => Promise<void>> {
+  if (flags.lend !== undefined || !(await lendsByDefault(context))) return () => Promise.resolve()
+  if (mayAsk && canAsk(flags) && (await askToLend(`If you lend this computer, ${lendingNotice}.`)))
+    return () => storeChoice(context, true, flags)
+  return async () =>
+    reportParagraph('this host does not lend; to change that: violin settings set allow null')
+}
+
+async function askToLend(explanation: string): Promise<boolean> {
+  reportParagraph(explanation)
+  const answer = await ask('Lend this computer?')
+  if (answer === null) throw new ViolinError('refused', 'not answered', 'answer y or n')
+  return answer
+}
+
+/** Applies the flag to a running host. Throws ViolinError. */
+export async function changeLending(context: Context, flags: LendingFlags): Promise<void> {
   if (flags.lend !== undefined) await storeChoice(context, flags.lend, flags)
 }
 

@@ -1,13 +1,13 @@
 import { isServing } from '#api/client.ts'
-import type { Joined, JoinOptions } from '#api/tasks.ts'
+import type { SoleMesh } from '#api/tasks.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine, reportParagraph } from '#terminal/print.ts'
 import { type Command, defineCommand } from '../base/command.ts'
-import { confirm, type Context } from '../base/context.ts'
+import { confirm } from '../base/context.ts'
 import { isStoreLocked } from '#client/base/background.ts'
 import { runDaemonTask } from '#client/base/program.ts'
-import { ensureDaemon, finishJoin, replaceHost, reportOtherInvite, startNewHost } from '../base/setup.ts'
+import { ensureDaemon, finishJoin, reportOtherInvite, startNewHost } from '../base/setup.ts'
 import { readToken } from '../base/token.ts'
 import {
   jsonFlag,
@@ -19,12 +19,13 @@ import {
 } from '../base/flags.ts'
 import { typedCommand } from '../host/typed-command.ts'
 import { reportLending } from '../host/lending.ts'
+import { describeUses, replaceOwnMesh } from '../host/own-mesh.ts'
 
 export const join: Command = defineCommand({
   docs: {
     brief: 'Join a mesh with an invite',
     fullDescription:
-      'If another host has the name, this host gets it with a number. A member of the mesh only dials the addresses of the invite and of --via, even if the invite is used or has expired. If this host is the only one of another mesh, the command offers to give that mesh up once the invite is accepted. Its VIOLINs then end, and their kept files go to the trash.'
+      'If another host has the name, this host gets it with a number. A member of the mesh only dials the addresses of the invite and of --via, even if the invite is used or has expired. Once the invite is accepted, the join replaces an unused mesh of this host. If that mesh has only this host but is in use, the command offers to give it up. Its VIOLINs then end, and their kept files go to the trash.'
   },
   flags: {
     start: switchFlag('Also choose a free port, and start the daemon'),
@@ -55,7 +56,9 @@ export const join: Command = defineCommand({
       runDaemonTask('join', this.dir, { ...joinOptions, anyPort: start && !hasDaemon })
     ).catch((error: unknown) => {
       if (errorData(error).code !== 'already-initialised') throw error
-      return replaceMesh(this, joinOptions, yes)
+      return replaceOwnMesh(this, joinOptions, { yes, ...(json && { json }) }, (mesh) =>
+        confirmLoss(this.dir, mesh, yes)
+      )
     })
     reportOtherInvite(joined)
     if (joined.repeated !== true) await reportLending(this)
@@ -70,15 +73,8 @@ export const join: Command = defineCommand({
   }
 })
 
-/** Joins in place of a mesh that has only this host, if the user agrees. Throws ViolinError. */
-async function replaceMesh(
-  context: Context,
-  options: JoinOptions & { readonly token: string },
-  yes: boolean
-): Promise<Joined> {
-  const { dir, service } = context
-  const state = (await isServing(dir)) ? await service.storedState({}) : null
-  const { violins, hasFiles } = await runDaemonTask('sole-mesh', dir, { token: options.token, state })
+/** Asks whether to give up a mesh that is in use. Throws ViolinError. */
+async function confirmLoss(dir: string, { violins, hasFiles, uses }: SoleMesh, yes: boolean): Promise<void> {
   const effect = `ends ${violins.join(', ') || 'no VIOLIN'}${hasFiles ? ', and moves kept files to the trash for up to 7 days' : ''}`
   if (!yes && !process.stdin.isTTY)
     throw new ViolinError(
@@ -86,10 +82,6 @@ async function replaceMesh(
       `${dir} already contains a host`,
       `use another folder (--dir), or give up its mesh with --yes, which ${effect}`
     )
-  reportParagraph(`This host has a mesh of its own, with no other host. Giving it up ${effect}.`)
+  reportParagraph(`This host has a mesh of its own, with ${describeUses(uses)}. Giving it up ${effect}.`)
   await confirm('Give it up, and join?', yes)
-  const { trashed, formerKeys, ...joined } = await replaceHost(context, 'replace-mesh', options)
-  for (const text of [...trashed, `the keys of the former mesh are in ${formerKeys}`]) reportParagraph(text)
-  if (state !== null) await ensureDaemon(context)
-  return joined
 }

@@ -2,6 +2,7 @@ import type { NetworkOptions } from '#api/contract.ts'
 import { describeFramesOnly } from '#core/status/frames-only.ts'
 import { buildRouteMap, type RouteMap } from '@stricli/core'
 import type { NetworkMember, NetworkRow, NetworkShow, Progress } from '#api/results.ts'
+import type { JoinOptions, SoleMesh } from '#api/tasks.ts'
 import { tokenPrefix } from '#core/admission/text.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { checkAcceptedDomains } from '#core/names/owner-names.ts'
@@ -12,7 +13,16 @@ import type { Context } from '../base/context.ts'
 import { warnOfOpenNetworks } from '../base/open-networks.ts'
 import { describePath } from '../base/path.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { assertRoot, dialVia, ensureHost, joinMesh, warnOfOtherName } from '../base/setup.ts'
+import { isMember } from '#client/base/systemd.ts'
+import {
+  assertRoot,
+  dialVia,
+  ensureDaemon,
+  ensureHost,
+  joinMesh,
+  type NewHost,
+  warnOfOtherName
+} from '../base/setup.ts'
 import { readToken } from '../base/token.ts'
 import { device, portal, printDevices } from './network-device.ts'
 import {
@@ -29,6 +39,7 @@ import {
 import { explain, exportNetwork, rules } from './network-rules.ts'
 import { exitLines, networkExit, reportUnwatchedExit } from './network-exit.ts'
 import { changeLending, chooseLending, lendFlag } from '../host/lending.ts'
+import { describeUses, replaceOwnMesh } from '../host/own-mesh.ts'
 import { reportOwnerOf, reportOwnerOfNetwork } from '#client/input/names.ts'
 
 /** Limits of the invite that `create` prints. */
@@ -84,7 +95,8 @@ const create = defineCommand({
   positional: [textArgument('NAME', 'Name of the private network')],
   async func({ subnet, approve, ipv6, announce = [], ...flags }, name) {
     await assertRoot(this)
-    await ensureHost(this, { announce, ...nameOf(flags) }, await chooseLending(this, flags))
+    const storeLending = await chooseLending(this, flags, await isAlone(this))
+    await ensureHost(this, { announce, ...nameOf(flags) }, storeLending)
     const creating = this.service.createNetwork({
       name,
       ...optionsOf(flags),
@@ -98,6 +110,13 @@ const create = defineCommand({
     await printInvite(this, name, flags.json === true)
   }
 })
+
+/** Returns whether this host has no other members yet. Starts the daemon of a member. Throws ViolinError. */
+async function isAlone(context: Context): Promise<boolean> {
+  if (!isMember(context.dir)) return true
+  await ensureDaemon(context)
+  return (await context.service.hosts({ maxLoads: 0 })).length === 1
+}
 
 /** Prints how other machines join. Only admins of a mesh can invite. */
 async function printInvite({ service }: Context, name: string, json: boolean): Promise<void> {
@@ -122,7 +141,7 @@ const join = defineCommand({
   docs: {
     brief: 'Join a private network permanently',
     fullDescription:
-      'With an invite, this host first joins its mesh, and then the network that the invite is for. The daemon finishes a join that is interrupted, or that waits for approval. Run the command again to wait for that, or to change the options of this host.'
+      'With an invite, this host first joins its mesh, in place of an unused mesh of its own, and then the network that the invite is for. The daemon finishes a join that is interrupted, or that waits for approval. Run the command again to wait for that, or to change the options of this host.'
   },
   flags: {
     via: listFlag('ADDRESS', 'Address of a member, if the known ones or those of the invite do not answer'),
@@ -143,13 +162,9 @@ const join = defineCommand({
       ...(ip === undefined ? {} : { ip }),
       ...(isInvite ? {} : { name: what })
     }
-    const joinByInvite = async (): ReturnType<typeof joinMesh> => {
-      const token = await readToken(what)
-      await assertRoot(this)
-      const storeLending = await chooseLending(this, flags)
-      return joinMesh(this, token, { via, network: request, ...nameOf(flags) }, storeLending)
-    }
-    const joined = isInvite ? await joinByInvite() : null
+    const joined = isInvite
+      ? await joinByInvite(this, await readToken(what), { via, network: request }, flags)
+      : null
     if (!isInvite) {
       if (via.length > 0) await dialVia(this, via)
       await warnOfOtherName(this, flags)
@@ -172,6 +187,28 @@ const join = defineCommand({
     await changeLending(this, flags)
   }
 })
+
+async function joinByInvite(
+  context: Context,
+  token: string,
+  options: Pick<JoinOptions, 'network'> & Pick<NewHost, 'via'>,
+  flags: OptionFlags
+): ReturnType<typeof joinMesh> {
+  await assertRoot(context)
+  const storeLending = await chooseLending(context, flags, !isMember(context.dir))
+  const host = { ...options, ...nameOf(flags) }
+  const refuseLoss = ({ uses }: SoleMesh): never => {
+    throw new ViolinError(
+      'already-initialised',
+      `this host has a mesh of its own, with ${describeUses(uses)}`,
+      'give that mesh up with `violin join TOKEN`, and repeat this command; or use another folder (--dir)'
+    )
+  }
+  return joinMesh(context, token, host, storeLending, async () => {
+    await assertRoot(context, true)
+    return replaceOwnMesh(context, { token, ...host }, flags, refuseLoss)
+  })
+}
 
 async function awaitsApproval({ service }: Context, wanted: string): Promise<boolean> {
   const rows = await service.networks({}).catch(() => [])

@@ -1,3 +1,4 @@
+import { runDaemonTask } from '#client/base/program.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { type Command, defineCommand } from '../base/command.ts'
 import { confirm } from '../base/context.ts'
@@ -21,7 +22,9 @@ export const rejoin: Command = defineCommand({
   async func({ json, yes = false, 'network-key': networkKey, ...options }, text) {
     const token = await readToken(text)
     await confirm(`replace the host in ${this.dir}, and stop its machines?`, yes)
-    const joined = await replaceHost(this, 'rejoin', { token, ...options, ...networkKeyOption(networkKey) })
+    const joined = await replaceHost(this, () =>
+      runDaemonTask('rejoin', this.dir, { token, ...options, ...networkKeyOption(networkKey) })
+    )
     await startDaemon(this.dir)
     if (json === true) return printJson(joined)
     printLine(`${joined.name} (${joined.id}) joined the mesh as a new host`)

@@ -6,7 +6,7 @@ import { lstatSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { SerialQueue } from '#core/async/serial-queue.ts'
-import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import type { Kept } from '#core/files/kept-files.ts'
 import type { TrashOrigin } from '#core/files/trash.ts'
 import { keptName } from '#core/spec/spec.ts'
@@ -87,17 +87,7 @@ export class KeptStore {
   constructor(folder: string, slices: Slices) {
     this.#folder = folder
     this.#slices = slices
-    for (const violin of storedViolins(folder))
-      for (const name of readdirSync(join(folder, violin))) {
-        const [, entity, since] = /^(.+)\.(\d+)\.json$/.exec(name) ?? []
-        if (entity === undefined) continue
-        const id = { violin, entity, since: Number(since) }
-        const content = parseJsonBytes(readFileSync(this.#notePath(id)))
-        // A damaged note must not cause the deletion of files.
-        const { data: note = { kind: 'here' } } = keptNote.safeParse(content)
-        const label = z.object({ label: volumeLabel }).safeParse(content).data?.label
-        this.#notes.set(keyOf(id), { id, note, label })
-      }
+    for (const entry of readEntries(folder)) this.#notes.set(keyOf(entry.id), entry)
   }
 
   all(): KeptId[] {
@@ -142,7 +132,7 @@ export class KeptStore {
     label: VolumeLabel | undefined = this.labelOf(id)
   ): Promise<void> {
     this.#slices.openKeptFolder(id.violin)
-    await replaceFile(this.#notePath(id), encodeJson({ ...note, label }), 0o600)
+    await writeEntry(this.#folder, { id, note, label })
     this.#notes.set(keyOf(id), { id, note, label })
   }
 
@@ -184,12 +174,38 @@ export class KeptStore {
   /** Removes the files with their note. */
   async remove(id: KeptId): Promise<void> {
     await this.removeFiles(id)
-    await removeFile(this.#notePath(id))
+    await removeFile(notePath(this.#folder, id))
     this.#notes.delete(keyOf(id))
     await this.#slices.closeKeptFolder(id.violin)
   }
+}
 
-  #notePath({ violin, entity, since }: KeptId): string {
-    return join(this.#folder, violin, `${keptName(entity, since)}.json`)
+/** Gives all volumes in a folder to a further owner key, and to its host. No daemon may run. */
+export async function passOnVolumes(folder: string, key: PublicKey, host: HostId): Promise<void> {
+  for (const { id, note, label } of readEntries(folder)) {
+    if (label === undefined) continue
+    const origin = { ...label.origin, keys: [...new Set([...label.origin.keys, key])], owner: host }
+    await writeEntry(folder, { id, note, label: { ...label, origin } })
   }
+}
+
+function* readEntries(folder: string): Generator<Entry, void, void> {
+  for (const violin of storedViolins(folder))
+    for (const name of readdirSync(join(folder, violin))) {
+      const [, entity, since] = /^(.+)\.(\d+)\.json$/.exec(name) ?? []
+      if (entity === undefined) continue
+      const id = { violin, entity, since: Number(since) }
+      const content = parseJsonBytes(readFileSync(notePath(folder, id)))
+      // A damaged note must not cause the deletion of files.
+      const { data: note = { kind: 'here' } } = keptNote.safeParse(content)
+      yield { id, note, label: z.object({ label: volumeLabel }).safeParse(content).data?.label }
+    }
+}
+
+function writeEntry(folder: string, { id, note, label }: Entry): Promise<void> {
+  return replaceFile(notePath(folder, id), encodeJson({ ...note, label }), 0o600)
+}
+
+function notePath(folder: string, { violin, entity, since }: KeptId): string {
+  return join(folder, violin, `${keptName(entity, since)}.json`)
 }

@@ -105,6 +105,9 @@ export function isFurtherOwnerName(name: string): boolean {
 /** The folders that outlive a host that leaves its mesh. */
 const lastingFolders = ['trash', 'classes']
 
+/** The folder in which a replacement of the host prepares the new identity. */
+export const nextIdentityName = 'identity.next'
+
 const newHostCommands = '`violin init` or `violin join TOKEN`'
 
 export const folderOf = (dir: string): string => join(dir, 'identity')
@@ -401,6 +404,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
   await renameDurably(folderOf(dir), left)
   for (const name of [
     basename(left),
+    nextIdentityName,
     'store',
     'slices',
     'doors',

@@ -43,7 +43,7 @@ import { renewedChain } from './renewal-client.ts'
 const maxBusyPauseMs = 5_000
 
 /** Throws ViolinError if this host cannot use the subnets of a private network. */
-type SubnetCheck = (subnets: NetworkSubnets, options: MemberOptions) => Promise<void>
+export type SubnetCheck = (subnets: NetworkSubnets, options: MemberOptions) => Promise<void>
 
 /** Creates the keys of a new mesh and of its first host, an admin. Throws `already-initialised`. */
 export async function foundMesh(dir: string, options: FoundOptions): Promise<Founded> {

@@ -235,6 +235,11 @@ export class Invites {
   }
 }
 
+/** Returns whether a stored invite has expired. One that this release cannot read counts as valid. */
+export function hasInviteExpired(stored: Uint8Array, now: number): boolean {
+  return (asJson(storedInvite).decode(stored)?.redeemBy ?? Infinity) <= now
+}
+
 /** Returns null for a missing or damaged link. */
 function linkOf(text: string | undefined): TokenLink | null {
   if (text === undefined) return null

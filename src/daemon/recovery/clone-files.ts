@@ -10,8 +10,17 @@ import { storedViolins } from '../files/last-runs.ts'
 import { originOf, Trash } from '../files/trash.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 
-/** Returns the events of the trash. A VIOLIN that `violins` lacks is named by its id. No daemon may run. */
-export async function trashCloneFiles(dir: string, violins?: MeshView['violins']): Promise<string[]> {
+interface Options {
+  /** A VIOLIN that is missing here is named by its id. */
+  readonly violins?: MeshView['violins']
+  readonly keepsVolumes?: boolean
+}
+
+/** Returns the events of the trash. No daemon may run. */
+export async function trashCloneFiles(
+  dir: string,
+  { violins, keepsVolumes = false }: Options = {}
+): Promise<string[]> {
   const events: string[] = []
   const kept = join(dir, 'kept')
   const checkpoints = join(dir, 'checkpoints')
@@ -28,7 +37,8 @@ export async function trashCloneFiles(dir: string, violins?: MeshView['violins']
       const origin = originOf(violin, violins?.get(violin))
       for (const name of namesIn(files)) {
         const content = contentOf(name)
-        if (content !== null) await trash.put({ folder: files, name }, origin, content)
+        if (content === null || (keepsVolumes && content.kind === 'volume')) continue
+        await trash.put({ folder: files, name }, origin, content)
       }
       for (const name of namesIn(parts)) {
         const content = await readManifest(join(parts, name))

@@ -2,17 +2,23 @@
 import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { StoredState } from '#api/recovery.ts'
-import type { JoinOptions, Rejoined, SoleMesh } from '#api/tasks.ts'
+import type { Rejoined, ReplaceOptions, SoleMesh } from '#api/tasks.ts'
 import { parseToken } from '#core/admission/token.ts'
+import { usesOfMesh } from '#core/admission/unused-mesh.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { PublicKey, WallTime } from '#core/base/ids.ts'
 import { hasRoomForTrash } from '#core/files/trash-eviction.ts'
+import type { RecordSet } from '#core/records/set.ts'
 import { type MeshView, viewRecords } from '#core/records/view.ts'
+import { listClasses } from '#store/classes/class-file.ts'
+import { passOnVolumes } from '../files/kept-store.ts'
 import { storedViolins } from '../files/last-runs.ts'
 import { crypto, publicKeyOfSeed } from '../local/crypto.ts'
-import { loadIdentity } from '../local/identity.ts'
+import { type Identity, loadIdentity } from '../local/identity.ts'
 import { isTaken } from '../local/listen-port.ts'
-import { assertNotExpired } from '../membership/founding.ts'
+import { settingsTask } from '../local/settings-task.ts'
+import { assertNotExpired, type SubnetCheck } from '../membership/founding.ts'
+import { hasInviteExpired } from '../membership/invites.ts'
 import { replaceIdentity } from './new-identity.ts'
 import { readStore } from './backup.ts'
 import { trashCloneFiles } from './clone-files.ts'
@@ -24,23 +30,44 @@ export async function describeSoleMesh(
   token: string,
   state: StoredState | null
 ): Promise<SoleMesh> {
-  const { violins } = await readSoleMesh(dir, token, state)
-  return {
-    violins: [...violins.values()].flatMap(({ spec }) => spec?.name ?? []).toSorted(),
-    hasFiles: hasFiles(dir)
-  }
+  const { view, uses } = await readSoleMesh(dir, token, state)
+  return { violins: violinNames(view), hasFiles: hasFiles(dir), uses }
 }
 
 /** Joins the mesh of an invite, and only then gives up the former one. No daemon may run. Throws ViolinError. */
-export async function replaceSoleMesh(dir: string, token: string, options: JoinOptions): Promise<Rejoined> {
-  const { violins } = await readSoleMesh(dir, token, null)
+export async function replaceSoleMesh(
+  dir: string,
+  token: string,
+  { givesUp, mayLend, ...options }: ReplaceOptions,
+  checkSubnets: SubnetCheck
+): Promise<Rejoined> {
+  const { view, uses } = await readSoleMesh(dir, token, null)
+  const keepsVolumes = uses.length === 0
+  if (!keepsVolumes && !givesUp)
+    throw new ViolinError(
+      'already-initialised',
+      `the mesh of this host now has ${uses[0]}`,
+      'repeat the command'
+    )
   const { name, listen, announce } = await loadIdentity(dir)
   const needsPort = options.anyPort === true && (await isTaken(listen))
   const next = { name, announce, ...(!needsPort && { listen }), ...options }
-  return replaceIdentity(dir, token, next, () => trashCloneFiles(dir, violins))
+  const { lendsByDefault } = await settingsTask(dir, {})
+  const prepare = async ({ id, owner }: Identity): Promise<void> => {
+    // New keys, because a disk image can contain an unused mesh. Its clones would share the former ones.
+    if (keepsVolumes) await passOnVolumes(join(dir, 'kept'), owner.publicKey, id)
+    // Before the new identity, so that no daemon lends after an interruption.
+    if (lendsByDefault && !mayLend) await settingsTask(dir, { change: { name: 'allow', value: '[]' } })
+  }
+  const trashFiles = (): Promise<string[]> => trashCloneFiles(dir, { violins: view.violins, keepsVolumes })
+  return replaceIdentity(dir, token, next, { checkSubnets, trashFiles, prepare, keepsVolumes })
 }
 
-async function readSoleMesh(dir: string, text: string, given: StoredState | null): Promise<MeshView> {
+async function readSoleMesh(
+  dir: string,
+  text: string,
+  given: StoredState | null
+): Promise<{ readonly view: MeshView; readonly uses: readonly string[] }> {
   const token = parseToken(text.trim(), crypto, publicKeyOfSeed)
   if (token instanceof ViolinError) throw token
   const identity = await loadIdentity(dir)
@@ -50,33 +77,61 @@ async function readSoleMesh(dir: string, text: string, given: StoredState | null
     throw refusal('this mesh', 'run the command on another computer, or use another folder (--dir)')
   const state = given ?? (await readStore(dir, identity))
   const records = [...meshRecordsOf(state), ...state.violins.flatMap((one) => one.records.map(fromBase64))]
-  const view = viewRecords(recordSetOf(identity.mesh, records), Date.now() as WallTime)
+  const set = recordSetOf(identity.mesh, records)
+  const view = viewRecords(set, Date.now() as WallTime)
+  const others = knownHosts(state).filter((key) => key !== identity.host.publicKey)
   // A host that has joined may not have received the records of the others yet.
-  if (identity.chain.path.length > 1 || membersIn(state, view).some((key) => key !== identity.host.publicKey))
-    throw refusal(
-      'a mesh with other hosts',
-      'use another folder (--dir), or `violin leave` first, while its daemon runs'
-    )
+  if (identity.chain.path.length > 1 || others.some((key) => !isGone(view, key)))
+    throw refusal('a mesh with other hosts', 'use another folder (--dir), or `violin leave` first')
   assertNotExpired(token)
+  const uses = usesOfMesh({
+    hadMembers: others.length > 0 || hasRevokedHost(set),
+    violins: violinNames(view),
+    classes: await listClasses(dir),
+    openInvites: countOpenInvites(state, view)
+  })
   const { bavail, blocks, bsize } = await statfs(dir)
-  if (hasFiles(dir) && !hasRoomForTrash({ freeBytes: bavail * bsize, totalBytes: blocks * bsize }))
+  const hasRoom = hasRoomForTrash({ freeBytes: bavail * bsize, totalBytes: blocks * bsize })
+  if (uses.length > 0 && hasFiles(dir) && !hasRoom)
     throw new ViolinError(
       'disk-full',
       `${dir} has kept files, and its disk is too full for a trash`,
       'free some space, or use another folder (--dir)'
     )
-  return view
+  return { view, uses }
 }
 
 /** Includes the members that have been off for long, and those that never started. */
-function membersIn({ entries }: StoredState, { members, revoked }: MeshView): PublicKey[] {
-  const left = new Set([...members.values()].flatMap(({ key, body }) => (body.left ? key : [])))
-  const keys = entries.flatMap(({ section, key }) => {
+function knownHosts({ entries }: StoredState): PublicKey[] {
+  return entries.flatMap(({ section, key }) => {
     if (section === 'admitted' || section === 'known-joins') return key
     const [kind, author = ''] = key.split(' ')
     return section === 'records' && kind === 'host' ? author : []
-  })
-  return (keys as PublicKey[]).filter((key) => !left.has(key) && !revoked.has(key))
+  }) as PublicKey[]
+}
+
+function isGone({ members, revoked }: MeshView, host: PublicKey): boolean {
+  return revoked.has(host) || members.values().some(({ key, body }) => key === host && body.left)
+}
+
+/** The cancellation of an invite is a revocation, too. */
+function hasRevokedHost(set: RecordSet): boolean {
+  return set
+    .entries('mesh')
+    .some((one) => one.kind === 'revocation' && one.body.target.at(-1)?.kind !== 'token')
+}
+
+function countOpenInvites({ entries }: StoredState, { revoked }: MeshView): number {
+  return entries.filter(
+    ({ section, key, value }) =>
+      section === 'invites' &&
+      !revoked.has(key as PublicKey) &&
+      !hasInviteExpired(fromBase64(value), Date.now())
+  ).length
+}
+
+function violinNames({ violins }: MeshView): string[] {
+  return [...violins.values()].flatMap(({ spec }) => spec?.name ?? []).toSorted()
 }
 
 function hasFiles(dir: string): boolean {

@@ -2,9 +2,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { LabHost } from '#test-mesh/host.ts'
+import { type LabHost, violinProgram } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
-import { nearMs, until } from '../../support/world.ts'
+import { emptyHosts } from '../../support/joining.ts'
+import { nearMs, refused, until } from '../../support/world.ts'
 import { unpackRelease, upgrade } from './release.ts'
 
 const reachesOwner = (host: LabHost): Promise<unknown> =>
@@ -36,5 +37,20 @@ test('a member leaves and joins a private network of the previous release after 
   await reachesOwner(h2)
   await h2.violin('network', 'leave', 'home')
   await h2.violin('network', 'join', 'home')
+  await reachesOwner(h2)
+})
+
+test('a join replaces an unused mesh of the previous release, and waits for an owner of that release', async () => {
+  using release = unpackRelease()
+  await using lab = await emptyHosts(2)
+  const [h1, h2] = lab.hosts as [LabHost, LabHost]
+  h1.program = h2.program = release.program
+  const create = 'network create home --approve --name h1 --subnet 10.84.3.0/24'
+  const [token = ''] = /violin1-\S+/.exec(await h1.violin(...create.split(' '))) ?? []
+  await h2.violin('init', '--name', 'h2')
+  await h2.startDaemon()
+  h2.program = violinProgram()
+  refused(await h2.runViolin(['network', 'join', token]), /the daemon joins by itself/)
+  await h1.violin('offer', 'home/lan', '--to', 'h2')
   await reachesOwner(h2)
 })
