@@ -3,7 +3,7 @@ import type { HostId } from '../base/ids.ts'
 import { containsText } from '../ip/networks.ts'
 import { routeOffers } from '../layout/networks.ts'
 import type { Spec, SpecRoute } from '../spec/spec.ts'
-import { chooseNextHop, type Move, type ProbeHistory } from './next-hop.ts'
+import { chooseNextHop, type Move, type NextHop, type ProbeHistory } from './next-hop.ts'
 
 /**
  * Members test routers as they test exits, with the last addresses of `exitProbe`. No exit has one of these, so a router
@@ -15,7 +15,7 @@ const probeAddresses = Array.from({ length: 16 }, (_, index) => `198.19.255.${24
 export interface RouteCandidate extends SpecRoute {
   /** Absent: the router is a machine of the network. */
   readonly host?: HostId
-  /** Marks a fallback: its router offers only this wider subnet, and takes over when the subnet's own routers fail. */
+  /** Marks a fallback: its router offers only this wider subnet, and takes over when the subnet's own routers are dead. */
   readonly wider?: string
   /** Whether the daemon of the router is dead. Its kernel may still forward. */
   readonly isDead?: boolean
@@ -48,14 +48,34 @@ export function chooseRoutes(
       moves.push({ from: used, to: own.via, reason: 'returned', subnet })
       continue
     }
-    const eligible = offered.filter(
-      ({ wider, via }) => wider === undefined || own === undefined || via === used
-    )
+    // A living router also stops answering when it loses another one of its LANs. A new route is not probed yet.
+    const areDead = offered.every((router) => router.wider !== undefined || isKnownDead(router))
+    const mayFallBack = own === undefined && used !== null && (areDead || isOnFallback(routers, used))
+    const eligible = offered.filter(({ wider, via }) => wider === undefined || mayFallBack || via === used)
     const { hop, move } = chooseNextHop(eligible, used)
     if (hop !== undefined) routes.push({ to: subnet, via: hop.via })
     if (move !== null) moves.push({ ...move, subnet })
   }
   return { routes, moves }
+}
+
+function isKnownDead({ isDead, history }: NextHop): boolean {
+  return isDead === true || (history?.forwards === false && history.isDeathConfirmed === true)
+}
+
+/** Returns the contested routes without the fallbacks whose subnet has a router that answers, so that their hosts stay quiet. */
+export function routesToProbe(
+  contested: readonly RouteCandidate[],
+  current: readonly SpecRoute[],
+  historyOf: (via: string) => ProbeHistory | null
+): RouteCandidate[] {
+  const served = new Set(
+    contested.flatMap(({ to, via, wider }) =>
+      wider === undefined && historyOf(via)?.forwards === true ? to : []
+    )
+  )
+  const isUsed = ({ to, via }: SpecRoute): boolean => current.some((one) => one.to === to && one.via === via)
+  return contested.filter((route) => route.wider === undefined || !served.has(route.to) || isUsed(route))
 }
 
 /** Returns the own routers of the subnets that are on a fallback, except those whose daemons are dead. */

@@ -6,7 +6,7 @@ import { setTimeout as wait } from 'node:timers/promises'
 import type { HostId } from '#core/base/ids.ts'
 import { withoutPrefixLength } from '#core/layout/addresses.ts'
 import { knownResult, type ProbeHistory, type ProbeResult, slowEvidenceMs } from '#core/networks/next-hop.ts'
-import type { RouteCandidate } from '#core/networks/routers.ts'
+import { type RouteCandidate, routesToProbe } from '#core/networks/routers.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
 import { bootClockMs } from '#syscalls/clock.ts'
@@ -167,6 +167,7 @@ export class RouterProbes {
     const lingers = isSilent && performance.now() < this.#usedAtMs + lingerMs
     const hasWoken = performance.now() < this.#wokeAtMs + lingerMs
     const isNeeded = this.#isInUse || lingers || hasDeadRouter || hasWoken || this.#triesReturn
-    this.#monitor.watch(isNeeded ? contested.map(({ via }) => [via]) : [])
+    const probed = hasWoken ? contested : routesToProbe(contested, used, (via) => this.historyOf(via))
+    this.#monitor.watch(isNeeded ? probed.map(({ via }) => [via]) : [])
   }
 }

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ProbeHistory } from '#core/networks/next-hop.ts'
-import { besideOwnRoutes, chooseRoutes, returnRoutes, type RouteCandidate } from '#core/networks/routers.ts'
+import {
+  besideOwnRoutes,
+  chooseRoutes,
+  returnRoutes,
+  type RouteCandidate,
+  routesToProbe
+} from '#core/networks/routers.ts'
 
 const narrow = '10.1.1.8/29'
 const wide = '10.1.1.0/24'
@@ -15,7 +21,7 @@ const candidates: readonly RouteCandidate[] = [
 ]
 const times = { sinceMs: 0, untilMs: 20_000 }
 const answers: ProbeHistory = { ...times, forwards: true, answeredMs: 20_000, promptSinceMs: 0 }
-const silence: ProbeHistory = { ...times, forwards: false, lostProbes: 9 }
+const silence: ProbeHistory = { ...times, forwards: false, lostProbes: 9, isDeathConfirmed: true }
 const routesVia = (via: string) => [
   { to: narrow, via },
   { to: wide, via: 'office' }
@@ -34,6 +40,25 @@ test('a subnet falls to the router of the next wider route, after all its own ro
   assert.equal(next('vps', ['vps', 'twin']), 'office stopped-forwarding')
   assert.equal(next('vps', ['vps', 'twin', 'office', 'spare']), 'far stopped-forwarding')
   assert.equal(next('vps', ['vps', 'twin', 'office', 'spare', 'far']), 'vps')
+})
+
+test('a subnet stays on a silent router that lives, and a new route begins on an own router', () => {
+  const historyOf = (via: string): ProbeHistory =>
+    ['vps', 'twin'].includes(via) ? { ...silence, isDeathConfirmed: false } : answers
+  assert.deepEqual(chooseRoutes(candidates, routesVia('vps'), historyOf).moves, [])
+  const dead = candidates.map((one) => ({ ...one, isDead: one.wider === undefined }))
+  assert.equal(chooseRoutes(dead, routesVia('vps'), historyOf).routes[0]?.via, 'office')
+  assert.equal(chooseRoutes(dead, []).routes[0]?.via, 'vps')
+})
+
+test('a fallback is probed only while it is in use, or no own router answers', () => {
+  const probed = (used: string, history: ProbeHistory): string =>
+    routesToProbe(candidates, routesVia(used), () => history)
+      .map(({ via }) => via)
+      .join(' ')
+  assert.equal(probed('vps', answers), 'vps twin')
+  assert.equal(probed('office', answers), 'office vps twin')
+  assert.equal(probed('vps', silence), 'far spare office vps twin')
 })
 
 test('a subnet waits for an own router that has just begun to answer', () => {

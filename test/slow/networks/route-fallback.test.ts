@@ -102,6 +102,20 @@ test('the subnet of a dead router falls to the wider route, and returns after th
   await passes(phone, vps)
 })
 
+test('a router that loses another LAN keeps its subnet and its sessions', async () => {
+  await sh(
+    vps,
+    'ip link add side0 up type veth peer name side1; ip link set side1 up; ip address add 172.30.9.1/24 dev side0'
+  )
+  await vps.violin('network', 'join', 'net', '--route', lan, '--route', narrow, '--route', '172.30.9.0/24')
+  await passes(laptop, vps)
+  await using session = await openSession(laptop, server)
+  await sh(vps, 'ip link set side1 down')
+  await setTimeout(30_000)
+  assert.equal(await session.state(), 'open')
+  await sh(vps, 'ip link set side1 up')
+})
+
 test('a host that wakes leaves a router at once whose death the others confirm', async (context) => {
   await routeLeadsTo(vps)
   const processes = laptop.processes()
