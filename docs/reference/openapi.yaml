@@ -8488,7 +8488,8 @@ components:
             - type: string
             - type: "null"
         trouble:
-          description: "Why no frames pass between this host and the others, with the remedy; absent: its vSwitch works."
+          description: "Why no broadcast frames pass between this host and the others, with the remedy; absent: its
+            vSwitch works."
           type: string
         failures:
           description: "The names, routes, filters and routers that fail for this host, each as `problem; remedy`;
@@ -8658,7 +8659,8 @@ components:
             - type: string
             - type: "null"
         trouble:
-          description: "Why no frames pass between this host and the others, with the remedy; absent: its vSwitch works."
+          description: "Why no broadcast frames pass between this host and the others, with the remedy; absent: its
+            vSwitch works."
           type: string
         failures:
           description: "The names, routes, filters and routers that fail for this host, each as `problem; remedy`;

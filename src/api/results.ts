@@ -262,7 +262,7 @@ export interface NetworkRow {
   readonly address: string | null
   /** Why this member is not attached, so that its address does not work; null: it is attached, or no member. */
   readonly detached: string | null
-  /** Why no frames pass between this host and the others, with the remedy; absent: its vSwitch works. */
+  /** Why no broadcast frames pass between this host and the others, with the remedy; absent: its vSwitch works. */
   readonly trouble?: string
   /** The names, routes, filters and routers that fail for this host, each as `problem; remedy`; absent: none. */
   readonly failures?: readonly string[]

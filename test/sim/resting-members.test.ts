@@ -201,11 +201,10 @@ for (const hosts of [8, 20]) {
   })
 
   test(`a frame a second between ${hosts} hosts recovers within 3 s, whenever the fault comes`, () => {
+    const faults: Fault[] = [cut, powerLoss]
     for (const sinceMs of [10, 500, 990])
-      for (const [flows, fault] of [
-        [pair(1_000, sinceMs), cut],
-        [broadcasts(sinceMs), powerLoss]
-      ] as const) {
+      for (const fault of faults) {
+        const flows = fault.kind === 'cut' ? pair(1_000, sinceMs) : broadcasts(sinceMs)
         const { outageMs } = play({ hosts, flows, fault, hasShortcuts: true })
         assert.ok(outageMs < 2_100, `${fault.kind}, ${sinceMs} ms after a frame: ${outageMs} ms`)
       }

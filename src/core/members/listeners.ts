@@ -41,6 +41,11 @@ export class Listeners {
     this.notifySenders(now)
   }
 
+  /** Forgets the groups of a host that may have restarted. The confirmation of none makes it announce them again. */
+  forget(host: HostKey, now: Instant): void {
+    if (this.#groups.has(host)) this.receiveGroups(host, { kind: 'groups', groups: null }, now)
+  }
+
   receiveStream(from: HostKey, { group }: MessageOf<'stream'>, now: Instant): void {
     const subscriptions = this.#subscriptions.getOrInsert(from, new Map())
     deleteEnded(subscriptions, now)

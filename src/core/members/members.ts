@@ -52,6 +52,7 @@ export class Members {
   /** As in {@link MemberShortcuts.trunkChanged}. */
   trunkChanged(host: HostKey, isFresh: boolean, now: Instant): void {
     this.shortcuts.trunkChanged(host, isFresh, now)
+    if (isFresh) this.#listeners.forget(host, now)
     this.#listeners.notifySenders(now)
   }
 

@@ -77,7 +77,12 @@ export class MulticastGroups {
   #groupsOf(violin: ViolinId, entity: SpecEntity): readonly Group[] | null {
     if (!isAttached(entity)) return isDevice(entity) ? [] : null
     const device = this.#parts.doors.deviceOf(violin, entity.name)
-    return device === null ? [] : readGroups(device)
+    try {
+      return device === null ? [] : readGroups(device)
+    } catch {
+      // Another program has renamed or removed the interface.
+      return null
+    }
   }
 }
 

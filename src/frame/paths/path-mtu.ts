@@ -30,6 +30,8 @@ export const baseMaxMissed = 6
 export const provenBaseMaxMissed = 30
 /** Time from an answer to the next probe while full-size datagrams are sent. */
 export const sizeConfirmMs = 400
+/** The same on a resting trunk, where a probe after each frame would double the traffic. */
+const restingConfirmMs = 5_000
 /**
  * Probe interval while no full-size datagrams are sent, also for finding out whether the path carries a larger size
  * again.
@@ -83,7 +85,7 @@ export class PathMtu {
   noteSent(length: number): boolean {
     const wasPaused = this.#isPaused
     this.#isNeeded ||= length > narrowDatagramBytes
-    const confirmMs = this.#answeredMs + sizeConfirmMs
+    const confirmMs = this.#answeredMs + (this.isResting ? restingConfirmMs : sizeConfirmMs)
     // Ignore datagrams longer than `bytes`: they were started before the size was reduced.
     if (length <= baseDatagramBytes || length > this.bytes || this.#nextMs <= confirmMs)
       return wasPaused && this.#isNeeded

@@ -284,31 +284,26 @@ export class ForwarderLoop implements DescriptorWatcher {
         this.#env.report({ kind: 'capture-ended', id: command.id })
         return
       case 'trunk':
-        this.#trunks.addSession(command.session)
-        return
+        return this.#trunks.addSession(command.session)
       case 'relaying':
         this.#trunks.relays = command.relays
         return
       case 'backup-uplinks':
-        this.#trunks.setBackupUplinks(command.uplinks)
-        return
+        return this.#trunks.setBackupUplinks(command.uplinks)
       case 'trunk-renew':
-        this.#trunks.renew(command.peer, command.authForMs)
-        return
+        return this.#trunks.renew(command.peer, command.authForMs)
       case 'trunk-paths':
         return this.#trunks.addPaths(command)
       case 'trunk-rate':
         return this.#trunks.measureRate(command.peer)
       case 'trunk-remove':
-        this.#trunks.remove(command.peer)
-        return
+        return this.#trunks.remove(command.peer)
       case 'datagram':
         return this.#sendControl(command.peer, { type: controlType.daemon, lan: 0, body: command.datagram })
       case 'shortcuts':
         return this.#lans.tryShortcuts(command.peers)
       case 'handoff':
-        this.#lans.handoff(command.lan, command.to)
-        return
+        return this.#lans.handoff(command.lan, command.to)
       case 'status':
         return this.#status(command)
       case 'barrier':

@@ -222,6 +222,16 @@ test('lost announcements and notifications are repeated', () => {
   assert.deepEqual(network.multicast(3), [2])
 })
 
+test('after a new session, a member gets all groups until it announces its own again', () => {
+  const network = new Network(4)
+  network.loses = (from) => from === 2
+  network.hosts[0]!.members.trunkChanged(keyOf(2), true, network.now)
+  assert.deepEqual(network.multicast(3), [0, 2])
+  network.loses = () => false
+  network.pass(1_000)
+  assert.deepEqual(network.multicast(3), [])
+})
+
 test('a sender suspects a silent vSwitch before its listeners expire, and the next vSwitch learns the groups', () => {
   const network = new Network(5)
   network.listen(2, [group.mac])

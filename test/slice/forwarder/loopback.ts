@@ -47,7 +47,7 @@ export class Node {
         trunkUsed: () => undefined,
         sessionNeeded: (peer) => this.wanted.push(peer),
         answersChanged: () => undefined,
-      delayChanged: () => undefined,
+        delayChanged: () => undefined,
         neighboursChanged: () => undefined
       }
     )

@@ -3,15 +3,23 @@ import { once } from 'node:events'
 import type { LabHost } from '#test-mesh/host.ts'
 import { until } from '../../support/world.ts'
 
+/** A link-local group, which passes the vSwitch as a broadcast does. */
+export const allHosts = '224.0.0.251'
+
 const socketFor = (group: string): string => `dgram.createSocket('${group.includes(':') ? 'udp6' : 'udp4'}')`
 
-/** Sends 100 datagrams a second from an address, until it has sent `count` or is disposed. */
-export function stream(host: LabHost, address: string, group: string, count: number = Infinity): Disposable {
+/** Sends datagrams from an address, until it has sent `count` or is disposed. */
+export function stream(
+  host: LabHost,
+  address: string,
+  group: string,
+  { count = Infinity, everyMs = 10 } = {}
+): Disposable {
   const program = `const socket = ${socketFor(group)}
     let left = ${count}
     socket.bind(0, '${address}', () => {
       socket.setMulticastInterface('${group.includes(':') ? '::%violin0' : address}')
-      setInterval(() => left-- > 0 && socket.send(Buffer.alloc(1200), 5004, '${group}'), 10)
+      setInterval(() => left-- > 0 && socket.send(Buffer.alloc(1200), 5004, '${group}'), ${everyMs})
     })`
   const child = host.spawn([process.execPath, '-e', program])
   return { [Symbol.dispose]: () => void child.kill() }

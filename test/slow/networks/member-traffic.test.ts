@@ -129,7 +129,7 @@ test('the first query of SSDP and of mDNS reaches each listener', async () => {
     using second = listen(vswitch, group)
     await Promise.all([first.joined, second.joined])
     await staysCalm(idle)
-    using _query = stream(other, addressOf(other), group, 1)
+    using _query = stream(other, addressOf(other), group, { count: 1 })
     await Promise.all([first.gets(1), second.gets(1)])
   }
 })

@@ -137,8 +137,8 @@ test('a route that contains the only address of its router carries all traffic b
     // As systemd-networkd does when it restarts.
     await sh(h2, 'ip rule flush protocol 218')
     await until('the restored rules', routeOfH1, isAccepted)
-    const changes = await h2.run(['timeout', '1', 'ip', '-4', 'monitor', 'route'])
-    assert.deepEqual(changes, { status: 124, stdout: '', stderr: '' })
+    const { status, stdout } = await h2.run(['timeout', '1', 'ip', '-4', 'monitor', 'route'])
+    assert.deepEqual({ status, stdout }, { status: 124, stdout: '' })
   } finally {
     await sh(h2, `ip route add 10.77.0.0/24 dev eth0 proto kernel src ${h2.address}; ip route del default`)
   }

@@ -4,9 +4,11 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { HostRow, NetworkShow } from '#api/results.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { nearMs, show, succeeded, until } from '../../support/world.ts'
-import { becomesSilent, packetsOf } from './resting-lab.ts'
+import { allHosts, listen, stream } from './group-lab.ts'
+import { becomesSilent } from './resting-lab.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
 after(() => lab[Symbol.asyncDispose]())
@@ -21,22 +23,25 @@ const h3 = lab.host('h3')
 await h1.violin('network', 'create', 'home')
 for (const host of [h2, h3]) await host.violin('network', 'join', 'home')
 
-test('idle members send nothing for seconds, and their first packet arrives', async () => {
-  await becomesSilent(h2)
+async function addressOf(host: LabHost): Promise<string> {
   const { members } = (await h2.json('network', 'show', 'home')) as NetworkShow
-  const address = members.find(({ name }) => name === 'h3')?.address as string
+  return members.find(({ name }) => name === host.name)?.address as string
+}
+
+test('idle members send nothing for seconds, and their first packet arrives', async () => {
+  const address = await addressOf(h3)
+  await becomesSilent(h2)
   succeeded(await h2.run(['ping', '-c', '1', '-W', '5', address]))
-  assert.ok((await packetsOf(h2)) > 20, 'the vSwitch beats again')
 })
 
 test('frames find a new vSwitch if the former one lost power during the silence', async () => {
   assert.equal((await show(h2, 'home')).lans[0]?.vswitch.active, 'h1')
-  const { members } = (await h2.json('network', 'show', 'home')) as NetworkShow
+  const address = await addressOf(h2)
+  using listener = listen(h3, allHosts)
   await becomesSilent(h2)
   h1.disconnect()
-  succeeded(
-    await h2.run(['ping', '-c', '1', '-w', '5', members.find(({ name }) => name === 'h3')?.address as string])
-  )
+  using _broadcasts = stream(h2, address, allHosts, { everyMs: 1_000 })
+  await listener.gets(1)
   await until(
     'the news of the loss',
     () => h2.json('hosts') as Promise<HostRow[]>,

@@ -56,7 +56,8 @@ test('a denied port gets nothing', async () => {
 test('a member cannot send with the MAC of another one', async () => {
   const macOf = async (host: LabHost): Promise<string> =>
     succeeded(await host.run(['ip', '-br', 'link', 'show', 'violin0'])).stdout.split(/ +/)[2] as string
-  const [forged, serverMac] = [await macOf(revoked), await macOf(server)]
+  const forged = await macOf(revoked)
+  const serverMac = await macOf(server)
   const script = `ip link add forged link violin0 address ${forged} type macvlan
     ip address add ${addressOf(revoked)}/32 dev forged
     ip link set forged up

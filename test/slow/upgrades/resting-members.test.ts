@@ -29,7 +29,8 @@ for (const [who, older] of Object.entries({ vSwitch: 'h1', follower: 'h3' }))
     using release = unpackRelease()
     await using lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))
     const old = lab.host(older)
-    const [h2, h4] = [lab.host('h2'), lab.host('h4')]
+    const h2 = lab.host('h2')
+    const h4 = lab.host('h4')
     old.program = release.program
     const addressOf = await foundHome(lab)
     for (const from of lab.hosts)

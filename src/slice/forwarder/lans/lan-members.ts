@@ -19,7 +19,7 @@ interface Parts {
   readonly trunks: Trunks
   /** Handles a frame that would take a trunk if that had a path. */
   noteFrame(trunk: Trunk): void
-  suspectActive(): void
+  readonly suspectActive: () => void
 }
 
 export class LanMembers {
