@@ -52,7 +52,7 @@ export const groups: Readonly<Record<string, Group>> = {
   },
   networks: {
     sources: [
-      ...src(`core/doors/ core/ip/ core/networks/ core/names/ daemon/networks/ daemon/attach/ daemon/doors/
+      ...src(`core/doors/ core/ip/ core/networks/ core/members/ core/names/ daemon/networks/ daemon/attach/ daemon/doors/
         daemon/exits/ daemon/devices/ daemon/dns/ cli/verbs/network cli/verbs/attach.ts`),
       ...filters
     ]

@@ -17,6 +17,7 @@ test('a command reports a step once, although the failed attempt of the daemon h
     records: { set: { isRevoked: () => false }, view: { displaced: new Set() } },
     ownName: { isNew: false, correct: () => Promise.resolve() },
     eventLog: { add: () => undefined },
+    sentRequests: { start: () => undefined },
     networks: {
       hasJoined: () => false,
       async *join() {

@@ -1,6 +1,8 @@
 /** Frames that a host sends on to its neighbours, over real trunks: who gets them, and which ones are rejected. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DropCounters } from '#frame/drops.ts'
+import { Fabric } from '#frame/fabric.ts'
 import type { HostKey } from '#core/base/ids.ts'
 import type { Lan } from '#slice/forwarder/lans/lans.ts'
 import { replicatedTag, writeTrailer } from '#slice/forwarder/base/replicated-frame.ts'
@@ -36,7 +38,12 @@ class Site implements Disposable {
       isReplicator: i === 0
     }))
     const eligible = new Set<HostKey>([this.vswitch.key, this.near[0].key])
-    this.#lan = { hosts: new Set(all.map(({ key }) => key)), eligible, sites: [links] } as unknown as Lan
+    this.#lan = {
+      hosts: new Set(all.map(({ key }) => key)),
+      eligible,
+      sites: [links],
+      fabric: new Fabric(new DropCounters())
+    } as unknown as Lan
     for (const node of all) this.#receive(node)
   }
 
