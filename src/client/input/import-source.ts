@@ -17,7 +17,7 @@ import { readGraphml } from '#importer/formats/graphml.ts'
 import { katharaShared, readKathara } from '#importer/formats/kathara.ts'
 import { readTopotest } from '#importer/formats/topotest.ts'
 import { recordReads } from '#importer/recorded-folder.ts'
-import { isFolder, labRemedy, readAround, readFolder, readInLab } from './lab-files.ts'
+import { type BoundPaths, isFolder, labRemedy, readAround, readFolder, readInLab } from './lab-files.ts'
 import type { UsedFiles } from './used-files.ts'
 import { readZipFolder } from './zip-folder.ts'
 import { readFileAt } from '../base/user-file.ts'
@@ -25,16 +25,19 @@ import { readFileAt } from '../base/user-file.ts'
 /** Maximum size of the main file of a lab; the largest graph of the Topology Zoo has half a MiB. */
 const maxSourceBytes: number = 4 * 1024 * 1024
 
+/** Says how a bound folder is read: as in {@link BoundPaths}, or with all its files. */
+export type Reading = (bound: string) => keyof BoundPaths | 'copied'
+
 /**
  * Reads a lab of any supported format, and adds the files that it reads to `used`. A containerlab file can bind the files
- * below `root`. Of a bound folder for which `isMounted` holds, only a sample is read. Throws ViolinError.
+ * below `root`. Throws ViolinError.
  */
 export function readSource(
   source: string,
   notes: Notes,
   root?: string,
   used?: UsedFiles,
-  isMounted?: (bound: string) => boolean
+  reading?: Reading
 ): ForeignLab {
   const path = isFolder(source) ? mainFileOf(source) : source
   const folder = dirname(path)
@@ -42,7 +45,7 @@ export function readSource(
   if (existsSync(path)) used?.addMain(path)
   if (isKathara(path))
     return readKathara(
-      readFolder(folder, used, isMounted?.(katharaShared) === true ? [katharaShared] : []),
+      readFolder(folder, used, boundPathsOf([katharaShared], reading)),
       folder,
       notes,
       basename(resolve(folder)),
@@ -60,19 +63,22 @@ export function readSource(
       readTopotest(text, path, files, folder, notes)
     )
   if (isContainerlab(path, text)) {
-    const sampled = isMounted === undefined ? [] : mountedPathsOf(text, path, isMounted)
-    const files =
-      root === undefined ? readFolder(folder, used, sampled) : readAround(folder, root, used, sampled)
+    const bound = boundPathsOf(reading === undefined ? [] : namedPathsOf(text, path, process.env), reading)
+    const files = root === undefined ? readFolder(folder, used, bound) : readAround(folder, root, used, bound)
     return readContainerlab(text, path, files, notes, process.env)
   }
   throw new ViolinError('usage', `${source} is not a supported lab`, labRemedy)
 }
 
-/** Returns the paths of a containerlab file that are mounted, or lie in a mounted folder. */
-function mountedPathsOf(text: string, path: string, isMounted: (bound: string) => boolean): string[] {
-  const named = [...new Set(namedPathsOf(text, path, process.env))]
-  const mounted = new Set(named.filter(isMounted))
-  return named.filter((one) => [one, ...parentFolders(one)].some((above) => mounted.has(above)))
+/** `named`: the paths that a lab names. */
+function boundPathsOf(named: readonly string[], reading: Reading | undefined): BoundPaths {
+  const pathsIn = (kind: keyof BoundPaths): string[] => {
+    const folders = new Set(named.filter((path) => reading?.(path) === kind))
+    return [...new Set(named)].filter((path) =>
+      [path, ...parentFolders(path)].some((one) => folders.has(one))
+    )
+  }
+  return { sampled: pathsIn('sampled'), mirrored: pathsIn('mirrored') }
 }
 
 function readXml(text: string, path: string, notes: Notes): ForeignLab {

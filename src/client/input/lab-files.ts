@@ -3,7 +3,7 @@ import { lstatSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { ignoring, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
-import { maxFilesBytes, maxScriptBytes } from '#core/spec/stored-files.ts'
+import { maxFilesBytes, maxScriptBytes, parentFolders } from '#core/spec/stored-files.ts'
 import type { Folder } from '#importer/foreign.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
 import { checkTotalSize } from '#topology/files.ts'
@@ -13,7 +13,7 @@ import type { UsedFiles } from './used-files.ts'
 
 /** Maximum depth of folders. */
 const maxDepth = 24
-/** Limits of the sample of a mounted folder. */
+/** Limits of the sample of a bound folder. */
 const maxSampleEntries = 1_000
 const maxSampleBytes: number = 16 * 1024 * 1024
 
@@ -27,17 +27,28 @@ interface Listing {
   readonly skipped: { path: string; why: string }[]
 }
 
-/**
- * Lists the files below a folder; `skipped` lists special files and links to the outside. The paths of `sampled` are mounted,
- * or lie in a mounted folder. Such a folder can have any size, so only a sample of its files is listed.
- */
+/** Paths of bound folders, and the paths in them that the lab names. */
+export interface BoundPaths {
+  /** A mount or a mirror brings their files. Such a folder can have any size, so only a sample of its files is listed. */
+  readonly sampled: readonly string[]
+  /** A mirror brings their links, which are not listed. */
+  readonly mirrored: readonly string[]
+}
+
+const noBoundPaths: BoundPaths = { sampled: [], mirrored: [] }
+
+/** The files of a lab exceed what its record can have. */
+export class LabTooLargeError extends ViolinError {}
+
+/** Lists the files below a folder; `skipped` lists special files and links to the outside. */
 export function readFolder(
   root: string,
   used?: UsedFiles,
-  sampled: readonly string[] = []
+  bound: BoundPaths = noBoundPaths
 ): Required<Folder> {
+  const { sampled } = bound
   const real = realpathSync.native(root)
-  const { files, folders, skipped } = list(root, real, new Set(sampled))
+  const { files, folders, skipped } = list(root, real, bound)
   const kinds = Map.groupBy(new Set(sampled).difference(new Set(files)), (path) => kindOf(real, path))
   const mounted = kinds.get('folder') ?? []
   // Many nodes can bind the same file.
@@ -64,7 +75,7 @@ export function readFolder(
         0
       ),
       maxFilesBytes,
-      (what, remedy) => new ViolinError('topology-invalid', `${root}: ${what}`, remedy)
+      (what, remedy) => new LabTooLargeError('topology-invalid', `${root}: ${what}`, remedy)
     )
   return { files, folders, skipped, isSample: (path) => samples.has(path), checkSizes, read }
 }
@@ -74,7 +85,7 @@ export function readAround(
   folder: string,
   root: string,
   used: UsedFiles | undefined,
-  sampled: readonly string[]
+  { sampled, mirrored }: BoundPaths
 ): Folder {
   if (!isFolder(root) || !isBelow(realpathSync.native(folder), realpathSync.native(root)))
     throw new ViolinError(
@@ -85,7 +96,8 @@ export function readAround(
   const from = realpathSync.native(folder)
   const top = realpathSync.native(root)
   const fromTop = (path: string): string => relative(top, join(from, path))
-  const { files, folders, skipped, isSample, checkSizes, read } = readFolder(top, used, sampled.map(fromTop))
+  const bound = { sampled: sampled.map(fromTop), mirrored: mirrored.map(fromTop) }
+  const { files, folders, skipped, isSample, checkSizes, read } = readFolder(top, used, bound)
   return {
     files: files.map((path) => relative(from, join(top, path))).toSorted(),
     folders: folders.map((path) => relative(from, join(top, path))),
@@ -113,19 +125,24 @@ export function readInLab(path: string, root: string, maxBytes: number): LocalFi
   return file
 }
 
-/** Does not enter the folders of `closed`. Throws ViolinError. */
-function list(root: string, real: string, closed: ReadonlySet<string>): Listing {
+/** Does not enter the sampled folders. Throws ViolinError. */
+function list(root: string, real: string, bound: BoundPaths): Listing {
+  const closed = new Set(bound.sampled)
+  const mirrored = new Set(bound.mirrored)
+  const isInMirror = (path: string): boolean =>
+    !mirrored.has(path) && parentFolders(path).some((above) => mirrored.has(above))
   const listing: Listing = { files: [], folders: [], skipped: [] }
   let entries = 0
   const walk = (folder: TreeFolder, above: string, depth: number): void => {
     for (const name of namesIn(folder, join(root, above))) {
       const path = above === '' ? name : `${above}/${name}`
       if (++entries > maxLabEntries || depth > maxDepth)
-        throw new ViolinError(
+        throw new LabTooLargeError(
           'too-large',
           `${root} has more than ${maxLabEntries} files, or folders ${maxDepth} deep`,
           'import a folder that contains only the lab'
         )
+      if (isLink(folder.pathOf(name)) && isInMirror(path)) continue
       const why = rejectionReason(folder.pathOf(name), real)
       if (why !== null) listing.skipped.push({ path, why })
       else if (lstatSync(folder.pathOf(name)).isDirectory()) {
@@ -152,7 +169,7 @@ function namesIn(folder: TreeFolder, shown: string): string[] {
   }
 }
 
-/** Reads the highest small files of a mounted folder, among which are the scripts and configurations of its nodes. */
+/** Reads the highest small files of a bound folder, among which are the scripts and configurations of its nodes. */
 function readSample(real: string, top: string): Map<string, LocalFile> {
   const files = new Map<string, LocalFile>()
   const paths = [top]
@@ -165,7 +182,7 @@ function readSample(real: string, top: string): Map<string, LocalFile> {
         using folder = openBelow(real, path)
         const names = namesIn(folder, path).slice(0, maxSampleEntries - paths.length)
         paths.push(...names.map((name) => `${path}/${name}`))
-      } else if (kind === 'file') {
+      } else if (kind === 'file' && !isLink(join(real, path))) {
         const file = readInLab(join(real, path), real, Math.min(maxScriptBytes, maxSampleBytes - bytes))
         bytes += file.data.length
         files.set(path, file)
@@ -184,6 +201,10 @@ function kindOf(real: string, path: string): 'file' | 'folder' | null {
     if (rejectionReason(entry, real) !== null) return null
     return lstatSync(entry).isDirectory() ? 'folder' : 'file'
   })
+}
+
+function isLink(path: Buffer | string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true
 }
 
 function openBelow(real: string, path: string): TreeFolder {

@@ -13,9 +13,9 @@ import { chooseConversion } from '#importer/choose-conversion.ts'
 import { type DeclaredFile, type FileAccess, type FilesListener, readerOf } from '#topology/files.ts'
 import { type ForeignLab, Notes } from '#importer/foreign.ts'
 import { readName } from '#importer/formats/compose/compose.ts'
-import { boundSourcesOf, type LabMounts, mountedFilesOf } from '#importer/formats/lab-mounts.ts'
-import { imagesOf, type MissingImages } from '#importer/container.ts'
-import { appliedFilesFolder, takesChanges } from '#core/files/lab-paths.ts'
+import { mountedFilesOf } from '#importer/formats/lab-mounts.ts'
+import { imagesOf } from '#importer/container.ts'
+import { appliedFilesFolder } from '#core/files/lab-paths.ts'
 import {
   violinNameOf,
   type WriteOptions,
@@ -35,15 +35,14 @@ import { reportFileNote } from './file-notes.ts'
 import { type ExecPlaces, reportNotes } from './import-notes.ts'
 import { digestsOf, labInputsOf } from './input-digests.ts'
 import { findImages, type GetImages, type ImageSuppliers, supplyImages } from './lab-images.ts'
+import { isContainerlab, isNamedAsLab, labFilesIn, readLabInput } from './import-source.ts'
 import {
-  isContainerlab,
-  isNamedAsLab,
-  labFilesIn,
-  labFolderOf,
-  readLabInput,
-  readSource
-} from './import-source.ts'
-import { createMounted, type MountedLab } from './lab-mounts.ts'
+  type FolderOptions,
+  followsFolders,
+  importLab,
+  type OpenedLab,
+  withBoundFolders
+} from './opened-lab.ts'
 import { danglingLinkNote, loadEntries, type PackedFolder, packFolder } from './pack-folder.ts'
 import { type ConfirmOutside, UsedFiles } from './used-files.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
@@ -68,19 +67,6 @@ interface TopologyText extends FileAccess {
   readonly file: string
 }
 
-/** A lab of another tool. */
-interface OpenedLab {
-  readonly lab: ForeignLab
-  /** Its name in messages. */
-  readonly source: string
-  readonly notes: Notes
-  /** Absent: it came from standard input. */
-  readonly folder?: string
-  readonly used: UsedFiles
-  /** Reads the lab again, with all files of the other folders. Absent: `lab` has the files of all. */
-  readonly reopen?: (isMounted: (bound: string) => boolean) => OpenedLab
-}
-
 /** A topology that a program passes. The paths in its text need no permission. */
 export interface InlineTopology {
   readonly text: string
@@ -97,25 +83,18 @@ export interface FilesBeside extends Required<Omit<FileAccess, 'onFiles'>> {
 }
 
 /** Settings that replace those of the file. */
-export interface ReadOptions extends Pick<ParseOptions, 'keep'>, ImageSuppliers, ComposeOptions {
+export interface ReadOptions
+  extends Pick<ParseOptions, 'keep'>, ImageSuppliers, ComposeOptions, FolderOptions {
   /** Gets the images of a lab; absent: only those that this host has. */
   readonly getImages?: GetImages
   /** The folder whose files a lab can use; absent: its own. */
   readonly labRoot?: string | undefined
   /** Gets the places of a lab's `exec` lines. */
   readonly onLab?: (places: ExecPlaces, lab: ForeignLab) => void
-  /** Adapts a lab to its running VIOLIN, whose shared folders follow the lab's folder; absent: they are only copies. */
-  readonly followLab?: (next: Topology, lab: ForeignLab) => Promise<Topology>
-  /** The machines of a lab get private copies of its folders, whatever `followLab` and `mountLab` say. */
-  readonly copiesLab?: boolean | undefined
-  /** Returns the folders that the `netns` machines of a lab mount; absent: none. */
-  readonly mountLab?: (lab: MountedLab, notes: Notes) => Promise<LabMounts | undefined>
   /** With it, nodes get tools if these fit, unless more machines restart then. */
   readonly countRestarts?: (next: Topology) => Promise<number>
   /** With it, nodes get tools if it chooses that topology of a lab. */
   readonly chooseTools?: (withTools: Topology, withTiny: Topology) => Promise<Topology>
-  /** Writes the certificates of a lab to its folder, and creates the folders that it mounts; absent: nothing is written. */
-  readonly issuesCertificates?: true
   /** Adds the field `inputs`, for a topology that is applied as it was read. */
   readonly hasInputs?: true
   /** Reads the folders of `shared:` as single files, which `class update` compares. */
@@ -139,7 +118,7 @@ export async function readTopology(
       ? openText(file)
       : file === '-'
         ? openInput(await readInput())
-        : openTopology(file ?? defaultSource(), labRoot, mayMount(options))
+        : openTopology(file ?? defaultSource(), labRoot, followsFolders(options))
   if (!('compose' in opened)) assertNoComposeOptions(options)
   const confirmOutside =
     typeof file === 'object' ? exceptOwnPaths(file, options.confirmOutside) : options.confirmOutside
@@ -166,10 +145,6 @@ export async function readTopology(
     ...(name === undefined ? {} : { name }),
     ...(hasInputs && { inputs: digestsOf(inputs) })
   }
-}
-
-function mayMount({ driver, mountLab, copiesLab }: ReadOptions): boolean {
-  return driver === 'netns' && mountLab !== undefined && copiesLab !== true
 }
 
 function assertNoComposeOptions({ choice, internet }: ComposeOptions): void {
@@ -219,7 +194,9 @@ async function convertLab(
   opened: OpenedLab,
   parse: Parse,
   service: Pick<Service, 'images'>,
-  {
+  given: ReadOptions
+): Promise<Topology> {
+  const {
     getImages = findImages(service),
     followLab,
     countRestarts,
@@ -227,12 +204,15 @@ async function convertLab(
     name,
     driver,
     ...options
-  }: ReadOptions
-): Promise<Topology> {
+  } = given
   const violin = name ?? violinNameOf(opened.lab)
   await opened.used.permit(violin, options.confirmOutside)
   const missingImages = await getImages(imagesOf(opened.lab))
-  const { lab, source, notes, folder, mounts } = await withLabMounts(opened, violin, missingImages, options)
+  const { lab, source, notes, folder, mounts } = await withBoundFolders(
+    opened,
+    { name: violin, missingImages },
+    given
+  )
   const labFolder = options.copiesLab === true ? undefined : folder
   const plain: WriteOptions = {
     filesFolder: appliedFilesFolder,
@@ -268,25 +248,6 @@ async function convertLab(
   }
   const fallbacks = [() => convert(plain), () => convert({ ...plain, isMinimal: true })]
   return chooseConversion({ preferred, fallbacks, countRestarts, note: reportFileNote })
-}
-
-/** Chooses the mounts of a lab that has only samples of its bound folders, and reads the other folders whole. */
-async function withLabMounts(
-  sampled: OpenedLab,
-  name: string,
-  missingImages: MissingImages,
-  { mountLab, issuesCertificates, confirmOutside }: ReadOptions
-): Promise<OpenedLab & { readonly mounts?: LabMounts | undefined }> {
-  const { lab, folder, reopen } = sampled
-  if (reopen === undefined || folder === undefined) return sampled
-  const notes = new Notes()
-  const mounts = await mountLab?.({ lab, name, folder, missingImages }, notes)
-  const isMounted = (bound: string): boolean => mounts?.sources.has(bound) === true
-  const opened = boundSourcesOf(lab).every(isMounted) ? sampled : reopen(isMounted)
-  await opened.used.permit(name, confirmOutside)
-  for (const note of notes.all) opened.notes.add(note, 'files', note.text)
-  if (mounts !== undefined && issuesCertificates) createMounted(mounts)
-  return { ...opened, mounts }
 }
 
 /** A lab can be parsed twice, and a failed build must not run again. */
@@ -350,7 +311,7 @@ async function withImages(
 
 type Opened = (TopologyText & { readonly used: UsedFiles }) | OpenedLab | ComposeFile
 
-/** `isSampled`: of the folders that a lab could mount, only samples are read. */
+/** `isSampled`: of the folders that a lab could mount or mirror, only samples are read. */
 function openTopology(source: string, labRoot: string | undefined, isSampled: boolean): Opened {
   const isFolder = existsSync(source) && statSync(source).isDirectory()
   if (isFolder && topologyFilesIn(source).length === 0)
@@ -395,16 +356,6 @@ function openText({ text, file, folder }: InlineTopology): Opened {
 function withFiles(text: string, file: string, folder: string): Opened {
   const used = new UsedFiles(folder)
   return { text, file, used, ...readBeside(folder, used) }
-}
-
-function importLab(source: string, labRoot: string | undefined, isSampled: boolean): OpenedLab {
-  const folder = labFolderOf(source)
-  const used = new UsedFiles(folder)
-  const read = (isMounted?: (bound: string) => boolean): OpenedLab => {
-    const notes = new Notes()
-    return { lab: readSource(source, notes, labRoot, used, isMounted), source, notes, folder, used }
-  }
-  return isSampled ? { ...read(takesChanges), reopen: read } : read()
 }
 
 /**

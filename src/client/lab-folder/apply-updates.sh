@@ -1,14 +1,13 @@
 # Reads an archive of update-archive.ts, makes its updates in the working directory, and prints the entries at their paths.
-# The arguments are the start of the name for a temporary folder, the format of an entry and of its stamp, and options of tar.
+# The arguments are the start of the name for a temporary folder, and the formats of an entry and of its stamp.
 # shellcheck shell=dash
 prefix=$1 entry_format=$2 stamp_format=$3
-shift 3
 
 draft=$prefix$$
 rm -rf "$prefix"*
 trap 'rm -rf "$draft"' EXIT
 # The commands come last, so an incomplete archive lacks them.
-mkdir -m 700 "$draft" && tar -x -C "$draft" "$@" && [ -s "$draft/commands" ] || exit
+mkdir -m 700 "$draft" && tar -x -C "$draft" && [ -s "$draft/commands" ] || exit
 
 # describe LIST FORMAT. Without the pipe, each `stat` of busybox would rewind the input of xargs.
 describe() {

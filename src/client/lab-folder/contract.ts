@@ -69,7 +69,7 @@ export interface Pass {
   readonly isComplete: boolean
   /** Of an exact pass: databases that a program changed in the lab's folder while their files arrived one by one. */
   readonly torn?: readonly string[]
-  /** The changes of a volume did not fit into one pass. */
+  /** The changes did not fit into one pass. */
   readonly hasMore?: true
   /** Why the mirror stays behind, without the names of files; absent: it does not. */
   readonly trouble?: string

@@ -4,6 +4,7 @@ import { readdirSync, rmSync } from 'node:fs'
 import * as z from 'zod'
 import { ignoring } from '#core/base/errors.ts'
 import { parseJson } from '#core/base/json.ts'
+import { fromShortVersion, isSameContent } from '#core/files/file-versions.ts'
 import { maxLabEntries, stateFolder } from '#core/files/lab-paths.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
 import type { Base, Entries } from './entries.ts'
@@ -23,8 +24,9 @@ export interface CopyState {
   readonly isSaved?: boolean | undefined
 }
 
-const versions = z.array(z.tuple([z.string(), z.string()]))
-const changes = z.array(z.tuple([z.string(), z.string().nullable()]))
+const storedVersion = z.string().transform(fromShortVersion)
+const versions = z.array(z.tuple([z.string(), storedVersion]))
+const changes = z.array(z.tuple([z.string(), storedVersion.nullable()]))
 const storedState = z.object({
   /** Names the file with most of a large base. `base` then has only the changes since. */
   snapshot: z.string().regex(/^\w+$/).optional(),
@@ -181,7 +183,7 @@ export function baseAfterInterruption({ base, incoming }: CopyState, mirror: Ent
   for (const [path, version] of incoming) {
     const entry = mirror.get(path)
     if (entry === undefined) current.delete(path)
-    else if (version !== null && entry.version === version) current.set(path, version)
+    else if (version !== null && isSameContent(entry.version, version)) current.set(path, version)
   }
   return current
 }

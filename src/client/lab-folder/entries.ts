@@ -2,19 +2,18 @@
 import { createHash, hash } from 'node:crypto'
 import { constants } from 'node:fs'
 import { hostname } from 'node:os'
-import { specLimits } from '#core/spec/limits.ts'
+import { fileVersion, folderVersion } from '#core/files/file-versions.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { isEntityPath, maxFilesBytes, parentFolders } from '#core/spec/stored-files.ts'
 import { ownPrefix } from '#core/files/lab-paths.ts'
 
-/** The version of every folder in a lab. That of a file is the hash of its content, with `x` if it is executable. */
-export const folderVersion = 'folder'
+const maxPathLength = 2_048
 
 /** The versions that both sides had after the last pass. */
 export type Base = ReadonlyMap<string, string>
 
 export interface Entry {
-  /** Null: it is not copied, and neither is anything below it. */
+  /** See core/files/file-versions.ts. Null: it is not copied, and neither is anything below it. */
   readonly version: string | null
   /** Changes with every write. */
   readonly stamp: string
@@ -35,31 +34,18 @@ export interface Content {
   readonly modified: number
 }
 
-/** Says what a mirror carries. */
-export interface Versioning {
-  readonly maxPathLength: number
-  /** Returns whether entries of this type have a content that is copied. */
-  hasContent(mode: number): boolean
-  folderVersionOf(mode: number): string
-  versionOf(content: Pick<Content, 'data' | 'mode'>): string
+/** Returns whether an entry is a file or a link. */
+export function hasContent(mode: number): boolean {
+  return (mode & constants.S_IFMT) === constants.S_IFREG || isLinkMode(mode)
 }
 
-/** The first files of a lab come from its record, which has neither links nor exact modes. */
-export const labVersions: Versioning = {
-  maxPathLength: specLimits.path,
-  hasContent: (mode) => (mode & constants.S_IFMT) === constants.S_IFREG,
-  folderVersionOf: () => folderVersion,
-  versionOf: (content) => (isFolderMode(content.mode) ? folderVersion : versionOf(content))
+export function folderVersionOf(mode: number): string {
+  return folderVersion(carriedMode(mode))
 }
 
-export const exactVersions: Versioning = {
-  maxPathLength: 2_048,
-  hasContent: (mode) => labVersions.hasContent(mode) || isLinkMode(mode),
-  folderVersionOf: (mode) => `${folderVersion}-${carriedMode(mode).toString(8)}`,
-  versionOf({ data, mode }) {
-    if (isFolderMode(mode)) return exactVersions.folderVersionOf(mode)
-    return `${hash('sha256', data).slice(0, 32)}-${isLinkMode(mode) ? 'link' : carriedMode(mode).toString(8)}`
-  }
+export function versionOf({ data, mode }: Pick<Content, 'data' | 'mode'>): string {
+  if (isFolderMode(mode)) return folderVersionOf(mode)
+  return fileVersion(hash('sha256', data), isLinkMode(mode) ? undefined : carriedMode(mode))
 }
 
 /** Returns the permissions without set-ID bits, and with those that the mirror needs itself. */
@@ -79,26 +65,13 @@ export function hashOf({ data, stored }: Pick<EntityFile, 'data' | 'stored'>): s
   return stored?.hash ?? createHash('sha256').update(data).digest('hex')
 }
 
-export function versionOf(file: Omit<EntityFile, 'path'>): string {
-  return `${hashOf(file)}${(file.mode & 0o100) === 0 ? '' : 'x'}`
-}
-
 /** Returns the versions with which a copy begins. */
 export function baseOf(files: readonly EntityFile[]): Base {
   const folders = files.flatMap(({ path }) => parentFolders(path.slice(1)))
   return new Map([
-    ...folders.map((folder) => [`/${folder}`, folderVersion] as const),
-    ...files.map((file) => [file.path, versionOf(file)] as const)
+    ...folders.map((folder) => [`/${folder}`, folderVersion()] as const),
+    ...files.map((file) => [file.path, fileVersion(hashOf(file), carriedMode(file.mode))] as const)
   ])
-}
-
-export function isFolderVersion(version: string | null | undefined): boolean {
-  return version?.startsWith(folderVersion) === true
-}
-
-/** A link counts as a file. */
-export function isFileVersion(version: string | null | undefined): boolean {
-  return version != null && !isFolderVersion(version)
 }
 
 /** Returns the file in a copy in which releases before 0.6.0 stored its base for a lab's folder. */
@@ -110,9 +83,13 @@ export function isOwnFile(path: string): boolean {
   return path.includes(`/${ownPrefix}`)
 }
 
+export function isValidPath(path: string): boolean {
+  return isEntityPath(path, maxPathLength)
+}
+
 /** The settings in `.git` can run programs. */
-export function isCopied(path: string, { maxPathLength }: Versioning = exactVersions): boolean {
-  return isEntityPath(path, maxPathLength) && !isOwnFile(path) && !/\/\.git(?:\/|$)/i.test(path)
+export function isCopied(path: string): boolean {
+  return isValidPath(path) && !isOwnFile(path) && !/\/\.git(?:\/|$)/i.test(path)
 }
 
 /** Returns whether a path is, or is below, an entry that is not copied. */
@@ -122,7 +99,7 @@ export function isBlocked(entries: Entries, path: string): boolean {
   return false
 }
 
-/** Returns the paths of the largest files, without which the others fit the limit of a lab. */
+/** Returns the paths of the largest files, without which the others fit into one pass. */
 export function oversized(entries: Entries): Set<string> {
   let bytes = 0
   const sorted = [...entries].toSorted(([, a], [, b]) => a.size - b.size)

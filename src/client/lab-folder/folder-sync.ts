@@ -13,7 +13,9 @@ import {
   type Verdict,
   withJournals
 } from '#core/files/edit-conflicts.ts'
-import type { Scope } from '#core/files/pass-scopes.ts'
+import { isSameContent } from '#core/files/file-versions.ts'
+import { maxLabEntries } from '#core/files/lab-paths.ts'
+import { isListed, type Scope } from '#core/files/pass-scopes.ts'
 import { isBelow } from '../base/user-file.ts'
 import type { Copy, Mount, Pass } from './contract.ts'
 import { baseAfterInterruption, type CopyState, CopyStateFile } from './copy-state.ts'
@@ -45,6 +47,13 @@ interface Outcome {
   readonly state: GuestState
   readonly merged: Merged
   readonly withheld: readonly string[]
+}
+
+interface NextState {
+  readonly isChanged: boolean
+  readonly withheld: readonly string[]
+  /** Builds the whole base, which takes long for a large folder. */
+  readonly base: () => Base
 }
 
 export class FolderSync {
@@ -106,10 +115,10 @@ export class FolderSync {
     const local = this.#localOf(copy)
     const guest = this.#guestOf(copy)
     const stored = this.#readState(copy)
-    const isWhole = copy.volume === undefined || stored === null || this.isFinal || copy.isStarting === true
+    const isWhole = stored === null || this.isFinal || copy.isStarting === true
     const firstScope = isWhole ? null : this.#partsOf(copy).next(stored.base)
-    const idleBase = copy.volume === undefined ? baseOf(copy.first) : (stored?.base ?? new Map())
-    const isUnedited = copy.bind?.isReadOnly === true && hasVersions(local, idleBase, firstScope)
+    const idleBase = stored?.base ?? baseOf(copy.first)
+    const isUnedited = copy.bind?.isReadOnly === true && hasVersions(local, idleBase, firstScope, Object.is)
     if (isUnedited && this.#idle.has(guest) && this.#idle.get(guest) === copy.run)
       return { changed: [], skipped: [], isComplete: true }
     this.#idle.delete(guest)
@@ -130,8 +139,10 @@ export class FolderSync {
     }
     // After a power cut, a file without its content would look like an edit.
     if (!this.isFinal && changed.length > 0) await local.flush(changed)
-    if (copy.volume === undefined) await this.#settleFolder(copy, outcome, isUnedited, unsent)
-    else await this.#settleVolume(copy, sides.scope, outcome, stored, unsent)
+    const next = this.#nextState(copy, sides.scope, outcome, stored)
+    if (copy.volume === undefined)
+      await this.#settleFolder(copy, state, next, isUnedited && stored === null, unsent)
+    else await this.#settleVolume(copy, outcome, next, stored, unsent)
     if (isUnedited && outgoing.size + unsent.length === 0) this.#idle.set(guest, copy.run)
     // A reader that had opened the former database deletes the new journal when it ends.
     touched.push(...lostJournals(findTouched(), (path) => existsSync(local.fileOf(path))))
@@ -140,21 +151,37 @@ export class FolderSync {
       changed: changed.map((path) => local.fileOf(path)),
       ...reportOf(copy, state, merged, unsent),
       ...(torn.length > 0 && { torn }),
-      ...(copy.volume !== undefined && state.isTooLarge && changed.length > 0 && { hasMore: true })
+      ...(state.isTooLarge && changed.length > 0 && { hasMore: true })
+    }
+  }
+
+  /** Notes the changes of a pass for the next ones. */
+  #nextState(copy: Copy, scope: Scope | null, outcome: Outcome, stored: CopyState | null): NextState {
+    const { state, merged, withheld } = outcome
+    const paths = [...new Set([...state.base.keys(), ...merged.base.keys()])]
+    const changed = paths.filter((path) => state.base.get(path) !== merged.base.get(path))
+    this.#partsOf(copy).noteChanges(changed)
+    return {
+      isChanged: changed.length > 0 || state.origin !== 'known',
+      withheld,
+      base: () => withPart(scope, stored?.base ?? new Map(), new Map([...state.ofImage, ...merged.base]))
     }
   }
 
   /** Stores the state of a lab's folder, and lets its machine start if it lacks nothing. `unsent` gets a failure. */
   async #settleFolder(
     copy: Copy,
-    { state, merged, withheld }: Outcome,
+    state: GuestState,
+    { base, withheld }: NextState,
     isAsFirst: boolean,
     unsent: string[]
   ): Promise<void> {
-    const base = new Map([...state.ofImage, ...merged.base])
+    const whole = base()
     // A lab whose folders are read-only and unedited needs no state.
-    if (isAsFirst && unsent.length === 0) this.#stateOf(copy).forget()
-    else this.#stateOf(copy).write({ base, incoming: new Map(), withheld })
+    if (!isAsFirst || unsent.length > 0)
+      this.#stateOf(copy).write({ base: whole, incoming: new Map(), withheld })
+    // Without a cache, a save reads every file, and so also finds the writes that have changed no time.
+    if (whole.size > maxLabEntries) this.#saveCaches(copy)
     if (copy.isStarting !== true || unsent.length === 0)
       await this.#guestOf(copy)
         .settle(state)
@@ -164,22 +191,17 @@ export class FolderSync {
   /** Stores the state of a volume, and numbers each pass that has changed it (core/files/mirrored-volumes.ts). */
   async #settleVolume(
     copy: Copy,
-    scope: Scope | null,
     { state, merged }: Outcome,
+    { isChanged, base }: NextState,
     stored: CopyState | null,
     unsent: readonly string[]
   ): Promise<void> {
     const file = this.#stateOf(copy)
-    const paths = [...new Set([...state.base.keys(), ...merged.base.keys()])]
-    const changed = paths.filter((path) => state.base.get(path) !== merged.base.get(path))
-    this.#partsOf(copy).noteChanges(changed)
-    for (const known of this.#caches.values()) known.save()
-    const isChanged = changed.length > 0 || state.origin !== 'known'
+    this.#saveCaches(copy)
     const staysSaved = stored?.isSaved === true && !isChanged && copy.isStarting !== true
     const isSaved = copy.isLast === true ? reportOf(copy, state, merged, unsent).isComplete : staysSaved
     if (!isChanged && isSaved === stored?.isSaved && file.read()?.incoming.size === 0) return
-    const base = withPart(scope, stored?.base ?? new Map(), merged.base)
-    const next = { base, incoming: new Map(), withheld: [], lastPass: stored?.lastPass, isSaved }
+    const next = { base: base(), incoming: new Map(), withheld: [], lastPass: stored?.lastPass, isSaved }
     file.write(next)
     // An incomplete volume stays new or outdated, so the next pass replaces its files again.
     if (!isChanged || (isReplaced(state) && unsent.length > 0)) return
@@ -200,7 +222,7 @@ export class FolderSync {
   async skipFill(copy: Copy): Promise<void> {
     const first = baseOf(copy.first)
     try {
-      if (copy.volume !== undefined || !hasVersions(this.#localOf(copy), first, null)) return
+      if (copy.volume !== undefined || !hasVersions(this.#localOf(copy), first, null, isSameContent)) return
       if (await this.#guestOf(copy).marks.removeMark(first)) this.#stateOf(copy).forget()
     } catch {
       // The machine keeps waiting.
@@ -272,7 +294,8 @@ export class FolderSync {
     // The machine's version replaces a rejected edit, even if that version is unchanged.
     if (copy.volume !== undefined && [...judge().values()].includes('reject')) state = await read(concerned)
     const verdicts = judge()
-    const withheld = [...missing].filter((path) => verdicts.get(path) === 'withhold')
+    const unseen = stored?.withheld.filter((path) => scope !== null && !isListed(scope, path)) ?? []
+    const withheld = [...unseen, ...missing.values().filter((path) => verdicts.get(path) === 'withhold')]
     const incoming = new Map([...changesOf(state)].filter(([path]) => !missing.has(path)))
     if (incoming.size > 0) {
       const base = withPart(scope, stored?.base ?? new Map(), new Map([...state.ofImage, ...state.base]))
@@ -319,25 +342,23 @@ export class FolderSync {
 
   #localOf(copy: Copy): LocalFolder {
     const { source, bind, volume } = copy
+    const known = this.#knownOf(copy, 'ours')
     if (volume === undefined)
       return this.#locals.getOrInsertComputed(
         JSON.stringify([source, bind?.path]),
-        () => new LocalFolder(this.#lab, source, bind?.path)
+        () => new LocalFolder(this.#lab, source, { inside: bind?.path, known })
       )
     const hidden = bind?.others ?? []
     return this.#locals.getOrInsertComputed(JSON.stringify({ source, hidden }), () => {
       const home = homeOf(this.#lab, volume.folder)
-      return new LocalFolder(home, relative(home, volume.folder), undefined, {
-        hidden,
-        known: this.#knownOf(copy, 'ours')
-      })
+      return new LocalFolder(home, relative(home, volume.folder), { hidden, known })
     })
   }
 
   #guestOf(copy: Copy): GuestFolder {
     const key = JSON.stringify([copy.entity, copy.host, copy.path, copy.bind, copy.volume])
     return this.#guests.getOrInsertComputed(key, () => {
-      const known = copy.volume && this.#knownOf(copy, 'theirs')
+      const known = this.#knownOf(copy, 'theirs')
       return new GuestFolder(this.#service, copy, formerBasePath(this.#lab), this.freezes, known)
     })
   }
@@ -347,6 +368,11 @@ export class FolderSync {
       `${copy.id} ${side}`,
       () => new KnownVersions(this.#stateOf(copy).cache(side))
     )
+  }
+
+  #saveCaches(copy: Copy): void {
+    this.#knownOf(copy, 'ours').save()
+    this.#knownOf(copy, 'theirs').save()
   }
 
   #partsOf({ id }: Copy): PartialPasses {
@@ -401,7 +427,7 @@ function isMissing(
 }
 
 function isChanged(path: string, { entries, base }: GuestState): boolean {
-  return entries.get(path)?.version !== base.get(path)
+  return !isSameContent(entries.get(path)?.version, base.get(path))
 }
 
 /**
@@ -428,13 +454,18 @@ function touchedDatabaseFiles(local: LocalFolder, state: GuestState, merged: Mer
   )
   if (written.length === 0) return []
   const { entries } = local.read(base)
-  return written.flat().filter((path) => entries.get(path)?.version !== base.get(path))
+  return written.flat().filter((path) => !isSameContent(entries.get(path)?.version, base.get(path)))
 }
 
-function hasVersions(local: LocalFolder, whole: Base, scope: Scope | null): boolean {
+function hasVersions(
+  local: LocalFolder,
+  whole: Base,
+  scope: Scope | null,
+  isSame: typeof isSameContent
+): boolean {
   const base = baseIn(scope, whole)
   const { entries } = local.read(undefined, scope)
   return [...entries.keys(), ...base.keys()].every(
-    (path) => !isCopied(path) || entries.get(path)?.version === base.get(path)
+    (path) => !isCopied(path) || isSame(entries.get(path)?.version, base.get(path))
   )
 }

@@ -3,8 +3,9 @@ import { posix } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import type { Service } from '#api/contract.ts'
 import { readTar } from '#archive/tar.ts'
+import { isFolderVersion, isSameContent, withMode } from '#core/files/file-versions.ts'
 import { isInBind } from '#core/files/lab-binds.ts'
-import { maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
+import { ownPrefix } from '#core/files/lab-paths.ts'
 import { lastPassFile, mirrorMount, originOf } from '#core/files/mirrored-volumes.ts'
 import { parentOf, type Scope } from '#core/files/pass-scopes.ts'
 import { maxArchiveEntries, maxFilesBytes } from '#core/spec/stored-files.ts'
@@ -17,14 +18,14 @@ import {
   carriedMode,
   type Entries,
   type Entry,
-  exactVersions,
+  folderVersionOf,
+  hasContent,
   isCopied,
   isFolderMode,
   isLinkMode,
   isOwnFile,
-  labVersions,
   oversized,
-  type Versioning
+  versionOf
 } from './entries.ts'
 import type { Freezes } from './freezes.ts'
 import { GuestShell } from './guest-shell.ts'
@@ -55,7 +56,7 @@ export interface GuestState extends History {
   readonly listed: ReadonlyMap<string, GuestEntry>
   /** The contents of all files that differ from the base. */
   readonly contents: ReadonlyMap<string, Uint8Array>
-  /** Paths of devices, invalid names and `.git`, and of the links in a lab. */
+  /** Paths of devices, invalid names and `.git`. */
   readonly skipped: readonly string[]
   /** Paths of plain files and folders that are too large or could not be read. */
   readonly unread: readonly string[]
@@ -71,7 +72,6 @@ export interface Reading {
 
 /** All methods throw Error. */
 export class GuestFolder {
-  readonly versioning: Versioning
   readonly marks: LabMarks
   readonly #shell: GuestShell
   readonly #mount: Mount
@@ -93,7 +93,6 @@ export class GuestFolder {
     this.#kind = volume !== undefined ? 'volume' : bind === undefined ? 'shared' : 'bind'
     this.#formats = formatsOf(volume !== undefined)
     this.#known = known
-    this.versioning = volume === undefined ? labVersions : exactVersions
     this.marks = new LabMarks(this.#shell, mount, formerBasePath)
   }
 
@@ -110,8 +109,7 @@ export class GuestFolder {
     const entries = new Map<string, Entry>(
       [...below].filter(([path]) => !isOwnFile(path) && !ofImage.has(path))
     )
-    const isFile = (path: string, { mode }: Entry): boolean =>
-      this.versioning.hasContent(mode) && isCopied(path, this.versioning)
+    const isFile = (path: string, { mode }: Entry): boolean => hasContent(mode) && isCopied(path)
     const files = [...entries].filter((one) => isFile(...one))
     const isUnread = this.#kind === 'bind' && this.#mount.bind?.isReadOnly === true
     const wanted = new Set(fresh)
@@ -119,12 +117,14 @@ export class GuestFolder {
     for (const [path, entry] of files) {
       const isAssumed = isUnread || (isPartial && !wanted.has(path))
       const last = isUnread ? unreadVersion : (base.get(path) ?? null)
-      if (isAssumed || this.#known.get(path, entry.stamp) === last)
+      const known = isAssumed ? last : this.#known.get(path, entry.stamp)
+      if (!isSameContent(known, last)) changed.set(path, entry)
+      else if (last === null || isFolderVersion(last) || isLinkMode(entry.mode))
         entries.set(path, { ...entry, version: last })
-      else changed.set(path, entry)
+      else entries.set(path, { ...entry, version: withMode(last, carriedMode(entry.mode)) })
     }
-    // The files of a lab must fit into its record. Those of a volume can arrive in several passes.
-    const tooLarge = oversized(this.#kind === 'volume' ? changed : entries)
+    // The other files arrive in the next passes.
+    const tooLarge = oversized(changed)
     const readMs = performance.now()
     const contents = await this.#fetch(new Map([...changed].filter(([path]) => !tooLarge.has(path))))
     const unread: string[] = []
@@ -134,7 +134,7 @@ export class GuestFolder {
         unread.push(path)
         continue
       }
-      const version = this.versioning.versionOf({ data, mode: entry.mode })
+      const version = versionOf({ data, mode: entry.mode })
       entries.set(path, { ...entry, version })
       this.#known.set(path, entry, version, readMs)
     }
@@ -142,7 +142,7 @@ export class GuestFolder {
     const skipped: string[] = []
     for (const [path, entry] of entries)
       if (entry.version === null && !isFile(path, entry))
-        (isCopied(path, this.versioning) && isFolderMode(entry.mode) ? unread : skipped).push(path)
+        (isCopied(path) && isFolderMode(entry.mode) ? unread : skipped).push(path)
     for (const path of this.#mount.bind?.others ?? []) entries.set(path, blocked)
     const listed = below.set('', top)
     return { ...history, listed, entries, contents, skipped, unread, isTooLarge: tooLarge.size > 0 }
@@ -184,8 +184,7 @@ export class GuestFolder {
   ): Promise<Set<string>> {
     const archive = new UpdateArchive(updates, listed, this.#kind)
     const { entry, stamp } = this.#formats
-    // The files of a lab count as changed by their times.
-    const args = this.#kind === 'volume' ? ['../new', entry, stamp] : [`${ownPrefix}new`, entry, stamp, '-m']
+    const args = [this.#kind === 'volume' ? '../new' : `${ownPrefix}new`, entry, stamp]
     const pastTime = Date.now() / 1_000 - pastSeconds
     const [output, status] = await this.#shell.text(applyUpdates, args, Buffer.concat(archive.parts()))
     if (status !== 0) return new Set()
@@ -200,17 +199,18 @@ export class GuestFolder {
       return new Set([...gone.map(({ path }) => path), ...done])
     }
     const done = new Set<string>()
-    for (const { path, content } of updates) {
+    for (const { path, content, isModeOnly = false } of updates) {
       const now = after.get(path)
       if (content === null || now === undefined) {
         if (content === null && now === undefined) done.add(path)
+      } else if (isModeOnly) {
+        if (carriedMode(now.mode) === carriedMode(content.mode)) done.add(path)
       } else if (
         isFolderMode(content.mode) ? isFolderMode(now.mode) : hasChanged(path) && !isFolderMode(now.mode)
       ) {
         done.add(path)
         const isAsSent = now.modified === archive.times.get(path) && now.size === content.data.length
-        if (this.#kind === 'volume' && isAsSent && now.modified < pastTime)
-          this.#known.setFinal(path, now.stamp, this.versioning.versionOf(content))
+        if (isAsSent && now.modified < pastTime) this.#known.setFinal(path, now.stamp, versionOf(content))
       }
     }
     for (const { path } of updates) listed.delete(path)
@@ -234,13 +234,11 @@ export class GuestFolder {
     if (status !== 0 || top === undefined || !isFolderMode(top.mode) || (top.mode & 0o777) === 0)
       throw new Error(`${entity} cannot list ${folder}`)
     for (const [path, entry] of below) {
-      const isListable =
-        isFolderMode(entry.mode) && (entry.mode & listable) === listable && isCopied(path, this.versioning)
+      const isListable = isFolderMode(entry.mode) && (entry.mode & listable) === listable && isCopied(path)
       if (path === '' || (bind !== undefined && !isInBind(bind, bind.path + path))) below.delete(path)
-      else if (isListable) below.set(path, { ...entry, version: this.versioning.folderVersionOf(entry.mode) })
+      else if (isListable) below.set(path, { ...entry, version: folderVersionOf(entry.mode) })
     }
-    const maxEntries = this.#kind === 'volume' ? maxArchiveEntries : maxLabEntries
-    if (below.size > maxEntries) throw new Error(`it has more than ${maxEntries} files`)
+    if (below.size > maxArchiveEntries) throw new Error(`it has more than ${maxArchiveEntries} files`)
     return { line: output.slice(0, output.indexOf('\n')), top, below }
   }
 

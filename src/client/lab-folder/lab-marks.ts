@@ -1,11 +1,12 @@
 /** Finds the base of a lab's folder in a machine. Marks among its files say whether it is new (core/files/mirrored-folders.ts). */
 import { constants } from 'node:fs'
+import { fromShortVersion } from '#core/files/file-versions.ts'
 import { firstVersionsPath } from '#core/files/kept-binds.ts'
-import { bindMark, otherMark } from '#core/files/lab-binds.ts'
-import { maxLabEntries } from '#core/files/lab-paths.ts'
+import { bindMarksOf } from '#core/files/lab-binds.ts'
 import { labNotePath, unfilledWord } from '#core/files/mirrored-folders.ts'
 import { startedPath } from '#core/routing/config-paths.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
+import { maxArchiveEntries } from '#core/spec/stored-files.ts'
 import type { History, Mount } from './contract.ts'
 import { type Base, type Entries, isOwnFile } from './entries.ts'
 import type { GuestShell } from './guest-shell.ts'
@@ -29,6 +30,10 @@ const formerBase = /^\/\.violin-[0-9a-f]{8}$/
 /** Begins the version of a file of the image in a stored base. Its time follows. */
 const imageVersion = 'image'
 
+export function isImageVersion(version: string): boolean {
+  return version.startsWith(imageVersion)
+}
+
 /** All methods throw Error. */
 export class LabMarks {
   readonly #shell: GuestShell
@@ -45,7 +50,12 @@ export class LabMarks {
   check(first: Base): [string, string[]] {
     const { bind, path } = this.#mount
     const marks =
-      bind === undefined ? [] : [bindMark(bind), ...bind.others.map((one) => otherMark(bind.path + one))]
+      bind === undefined
+        ? []
+        : bindMarksOf(
+            bind,
+            bind.others.map((one) => bind.path + one)
+          )
     return [checkMarks, [labMarkOf(first), labNotePath(path), ...marks]]
   }
 
@@ -64,7 +74,7 @@ export class LabMarks {
     // A shared folder that a user has unmounted must not look like one whose files were deleted.
     const isUnmounted = listed.size === 0 && this.#mount.bind === undefined && devices !== '2'
     const whole = isUnmounted ? new Map<string, string>() : (last ?? filled ?? first)
-    const base = new Map([...whole].filter(([, version]) => !version.startsWith(imageVersion)))
+    const base = new Map([...whole].filter(([, version]) => !isImageVersion(version)))
     const ofImage = await this.#findImageEntries(listed, last, base, filled)
     const others = own.filter((path) => bookkeeping.test(path) && !marks.includes(path))
     // With the mark but without its former base, the folder would count as new.
@@ -114,8 +124,8 @@ export class LabMarks {
 
   async #readVersions(file: string): Promise<Base> {
     const [text] = await this.#shell.text('cat "$1"', [`.${file}`])
-    const lines = text.split('\n', 2 * maxLabEntries).map((line) => /^(\w+) (.*)$/s.exec(line) ?? [])
-    const base = new Map(lines.map(([, version = '', path = '']) => [path, version]))
+    const lines = text.split('\n', maxArchiveEntries).map((line) => /^(\w+) (.*)$/s.exec(line) ?? [])
+    const base = new Map(lines.map(([, version = '', path = '']) => [path, fromShortVersion(version)]))
     base.delete('')
     return base
   }

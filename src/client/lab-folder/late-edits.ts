@@ -2,10 +2,11 @@
 import { lstatSync } from 'node:fs'
 import type { Service } from '#api/contract.ts'
 import { printable } from '#core/base/printable.ts'
+import { isSameContent } from '#core/files/file-versions.ts'
 import { busyboxFirst } from '#core/files/lab-paths.ts'
 import { startedPath } from '#core/routing/config-paths.ts'
 import { readOutput } from '../streams/entity-output.ts'
-import { baseOf, isFileVersion } from './entries.ts'
+import { baseOf, hasContent, isCopied } from './entries.ts'
 import { LocalFolder } from './local-folder.ts'
 import type { LabFolder } from './save-folders.ts'
 
@@ -34,10 +35,11 @@ export async function* describeLateEdits(
 
 /** Returns the files that the user has written since the folder began. Throws the system's errors. */
 function editsIn(lab: string, { source, bind, folder }: LabFolder): { path: string; atMs: number }[] {
-  const local = new LocalFolder(lab, source, bind?.path)
+  const local = new LocalFolder(lab, source, { inside: bind?.path })
   const first = baseOf(folder.files)
-  return [...local.read().entries].flatMap(([path, { version }]) => {
-    if (!isFileVersion(version) || version === first.get(path)) return []
+  return [...local.list()].flatMap(([path, entry]) => {
+    if (!hasContent(entry.mode) || !isCopied(path)) return []
+    if (first.has(path) && isSameContent(local.versionAt(path, entry), first.get(path))) return []
     return local.hasMachineTime(path) ? [] : { path, atMs: lstatSync(local.fileOf(path)).ctimeMs }
   })
 }

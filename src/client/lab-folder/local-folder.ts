@@ -30,35 +30,38 @@ import {
 import { basename, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { codeOf, ignoring, reasonOf } from '#core/base/errors.ts'
+import { modeAt } from '#core/files/lab-binds.ts'
 import { contentAt } from '#core/spec/line-ends.ts'
+import { isSameContent, withMode } from '#core/files/file-versions.ts'
 import { isSkipped, type Scope } from '#core/files/pass-scopes.ts'
-import { isEntityPath, maxArchiveEntries, maxFilesBytes } from '#core/spec/stored-files.ts'
+import { maxArchiveEntries, maxFilesBytes } from '#core/spec/stored-files.ts'
 import { syncFileSystem } from '#process/durable.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
-import { asideFolder, maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
+import { asideFolder, ownPrefix } from '#core/files/lab-paths.ts'
 import {
   type Base,
   carriedMode,
   type Content,
   type Entries,
   type Entry,
-  exactVersions,
+  folderVersionOf,
+  hasContent,
   isCopied,
+  isFolderMode,
   isLinkMode,
   isOwnFile,
-  labVersions,
-  oversized,
-  type Versioning,
+  isValidPath,
   versionOf
 } from './entries.ts'
 import { KnownVersions } from './known-versions.ts'
 import { deletionSuffix, rejectedFolder } from './rejected-edits.ts'
 
-/** What the mirror of a volume does differently: it carries links and modes, and keeps fewer replaced versions. */
-export interface VolumeOptions {
-  readonly known: KnownVersions
-  /** Paths that the mirror omits. */
-  readonly hidden: readonly string[]
+export interface LocalOptions {
+  /** Its path in a lab's node. Files are read with the line ends and modes that they get there. */
+  readonly inside?: string | undefined
+  /** The paths that the mirror of a volume omits. Absent: it is a folder of a lab, which keeps more replaced versions. */
+  readonly hidden?: readonly string[] | undefined
+  readonly known?: KnownVersions
 }
 
 export interface LocalState {
@@ -83,8 +86,8 @@ export class LocalFolder {
   readonly #source: string
   readonly #inside: string | undefined
   readonly #owner: Pick<Stats, 'uid' | 'gid'>
-  readonly #volume: VolumeOptions | undefined
-  readonly #versioning: Versioning
+  readonly #isVolume: boolean
+  readonly #hidden: readonly string[]
   readonly #known: KnownVersions
   /** The versions that came from machines. A machine replaces these without a trace, as in a mounted folder. */
   readonly #written = new Map<string, string>()
@@ -95,15 +98,18 @@ export class LocalFolder {
   /** The folder that a batch has opened last; null: no batch runs. */
   #batch: { path?: string; folder?: TreeFolder } | null = null
 
-  /** With `inside`, its path in a machine, files are read with the line ends that `files:` gives them there. */
-  constructor(lab: string, source: string, inside?: string, volume?: VolumeOptions) {
+  constructor(
+    lab: string,
+    source: string,
+    { inside, hidden, known = new KnownVersions() }: LocalOptions = {}
+  ) {
     this.#inside = inside
     this.#lab = lab
     this.#source = source
     this.#owner = statSync(lab)
-    this.#volume = volume
-    this.#versioning = volume === undefined ? labVersions : exactVersions
-    this.#known = volume?.known ?? new KnownVersions()
+    this.#isVolume = hidden !== undefined
+    this.#hidden = hidden ?? []
+    this.#known = known
   }
 
   fileOf(path: string): string {
@@ -135,19 +141,20 @@ export class LocalFolder {
     return this.inBatch(() => {
       const { entries, skipped, misnamed } = this.#list(scope)
       for (const path of misnamed) skipped.push(`${this.fileOf(path)}: the mirror omits invalid names`)
-      const tooLarge = this.#volume === undefined ? oversized(entries) : new Set()
       for (const [path, entry] of entries) {
-        if (!this.#versioning.hasContent(entry.mode) || !isCopied(path, this.#versioning)) continue
+        if (!hasContent(entry.mode) || !isCopied(path)) continue
         try {
-          if (tooLarge.has(path)) throw new Error(`the folder exceeds ${maxFilesBytes / 2 ** 20} MiB`)
           assertFits(entry.size)
-          const version = this.#versionOf(path, entry)
-          const last = this.#inside === undefined ? undefined : base.get(path)
+          const version = this.versionAt(path, entry)
+          const last = this.#inside === undefined || isLinkMode(entry.mode) ? undefined : base.get(path)
           const isAsBase =
             last !== undefined &&
-            last !== version &&
-            last === versionOf({ data: this.#bytesOf(path), mode: entry.mode })
-          entries.set(path, { ...entry, version: isAsBase ? last : version })
+            !isSameContent(last, version) &&
+            isSameContent(last, versionOf({ data: this.#bytesOf(path), mode: entry.mode }))
+          entries.set(path, {
+            ...entry,
+            version: isAsBase ? withMode(last, carriedMode(entry.mode)) : version
+          })
         } catch (error: unknown) {
           skipped.push(`${this.fileOf(path)}: ${reasonOf(error)}`)
         }
@@ -157,13 +164,18 @@ export class LocalFolder {
     })
   }
 
+  /** Returns the entries without reading any file, so only folders have versions. */
+  list(): Entries {
+    return this.inBatch(() => this.#list(null).entries)
+  }
+
   /** Returns the reasons why files and folders cannot be read, without reading any file. */
   findUnreadable(): string[] {
     return this.inBatch(() => {
       const { entries, skipped } = this.#list(null)
       for (const [path, { mode, size }] of entries)
         try {
-          if (!labVersions.hasContent(mode) || !isCopied(path, this.#versioning)) continue
+          if (!hasContent(mode) || isLinkMode(mode) || !isCopied(path)) continue
           assertFits(size)
           this.#withFile(path, constants.O_RDONLY, () => undefined)
         } catch (error: unknown) {
@@ -178,7 +190,6 @@ export class LocalFolder {
     const entries = new Map<string, Entry>()
     const skipped: string[] = []
     const misnamed: string[] = []
-    const maxEntries = this.#volume === undefined ? maxLabEntries : maxArchiveEntries
     const attempt = <T>(path: string, work: () => T): T | null => {
       try {
         return work()
@@ -190,33 +201,33 @@ export class LocalFolder {
     const walk = (folder: TreeFolder, above: string, names: readonly string[]): void => {
       for (const name of names) {
         const path = `${above}/${name}`
-        if (isOwnFile(path) || this.#volume?.hidden.includes(path) === true) continue
+        if (isOwnFile(path) || this.#hidden.includes(path)) continue
         const info = lstatSync(folder.pathOf(name), { throwIfNoEntry: false })
         // Node replaces the bytes of a name that are no UTF-8, and then finds no such file.
-        const isValid =
-          info === undefined ? !name.includes('\uFFFD') : isEntityPath(path, this.#versioning.maxPathLength)
+        const isValid = info === undefined ? !name.includes('\uFFFD') : isValidPath(path)
         if (!isValid) misnamed.push(path)
         if (info === undefined) continue
-        const { mode, size, mtimeMs } = info
-        const isFolder = info.isDirectory() && isCopied(path, this.#versioning)
+        const { size, mtimeMs } = info
+        const mode = this.#inside === undefined ? info.mode : modeAt(this.#inside + path, info.mode)
+        const isFolder = info.isDirectory() && isCopied(path)
         const isEntered = isFolder && (scope === null || !isSkipped(scope, path))
         using child = isEntered ? attempt(path, () => folder.child(name)) : null
         // This also fails without the permission to search the folder.
         const below = child === null ? null : attempt(path, () => readdirSync(child.path))
         entries.set(path, {
-          version: !isFolder || (isEntered && below === null) ? null : this.#versioning.folderVersionOf(mode),
+          version: !isFolder || (isEntered && below === null) ? null : folderVersionOf(mode),
           stamp: stampOf(info),
           mode,
           size,
           modified: Math.floor(mtimeMs / 1_000)
         })
-        if (entries.size > maxEntries) throw new Error(`it has more than ${maxEntries} files`)
+        if (entries.size > maxArchiveEntries) throw new Error(`it has more than ${maxArchiveEntries} files`)
         if (child !== null) walk(child, path, below ?? [])
       }
     }
     using top = this.#open(this.#source, false)
     // A renamed folder must not look like one whose files were deleted.
-    if (top === null && this.#volume !== undefined) throw new Error('it is missing')
+    if (top === null && this.#isVolume) throw new Error('it is missing')
     if (top !== null) walk(top, '', readdirSync(top.path))
     return { entries, skipped, misnamed }
   }
@@ -239,13 +250,19 @@ export class LocalFolder {
     await Promise.allSettled(paths.map(flushOne))
   }
 
-  /** Gives a folder the mode that it has in a volume. */
+  /** Changes the permissions of a file or a folder. `mode` includes the type. */
   setMode(path: string, mode: number): void {
-    if (this.#volume === undefined) return
-    this.#asOwner(() => {
-      using folder = this.#open(this.#source + path, false)
-      if (folder !== null) ignoring(withoutModes, () => chmodSync(folder.path, carriedMode(mode)))
-    })
+    const permissions = carriedMode(mode)
+    if (isFolderMode(mode))
+      return this.#asOwner(() => {
+        using folder = this.#open(this.#source + path, false)
+        if (folder !== null) ignoring(withoutModes, () => chmodSync(folder.path, permissions))
+      })
+    // Its other names can lie outside the folder.
+    if (this.#withFile(path, constants.O_RDONLY, (fd) => fstatSync(fd).nlink) > 1) this.detach(path)
+    this.#withFile(path, constants.O_RDONLY, (fd) =>
+      ignoring(withoutModes, () => fchmodSync(fd, permissions))
+    )
   }
 
   /** Returns whether this process has written a file for a machine, and the user has not touched it since. */
@@ -274,8 +291,9 @@ export class LocalFolder {
       const isFolder = now?.isDirectory() === true
       if (isFolder && content === 'folder') return
       // The database in a volume must not leave a version of each file whenever the mirror begins again.
-      const isKept =
-        this.#volume === undefined ? this.#written.get(path) !== old?.version : !isMachineTime(now)
+      const isKept = this.#isVolume
+        ? !isMachineTime(now)
+        : !isSameContent(this.#written.get(path), old?.version)
       const isEdit = (info: Stats): boolean => isRejected || stampOf(info) !== old?.stamp
       const remove = (): void => {
         // Writing a large file takes long enough for an edit.
@@ -294,9 +312,8 @@ export class LocalFolder {
         return
       }
       const isAppended = now !== undefined && !isEdit(now) && this.#append(path, content, now)
-      if (!isAppended)
-        place(folder, basename(path), this.#withLocalMode(content, now), remove, this.#volume !== undefined)
-      if (this.#volume === undefined && (!isAppended || !isKept)) this.#written.set(path, versionOf(content))
+      if (!isAppended) place(folder, basename(path), content, remove, true)
+      if (!this.#isVolume && (!isAppended || !isKept)) this.#written.set(path, versionOf(content))
       const written = lstatSync(file, { throwIfNoEntry: false })
       if (written?.size === content.data.length) this.#writtenStamps.set(path, stampOf(written))
     })
@@ -313,13 +330,7 @@ export class LocalFolder {
       const assertUnchanged = (): void => {
         if (stampOf(lstatSync(file)) !== stampOf(before)) throw new Error('it changed meanwhile')
       }
-      place(
-        folder,
-        basename(path),
-        this.#withLocalMode(content, undefined),
-        assertUnchanged,
-        this.#volume !== undefined
-      )
+      place(folder, basename(path), content, assertUnchanged, true)
     })
   }
 
@@ -329,7 +340,9 @@ export class LocalFolder {
       const aside = this.#asideOf(path, content.data.length, isRejected)
       using folder = this.#open(dirname(aside), true) as TreeFolder
       const original = ignoring(['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'], () => lstatSync(this.fileOf(path)))
-      place(folder, basename(path), this.#withLocalMode(content, original ?? undefined), () => undefined)
+      const isPrivate = original?.isFile() === true && (original.mode & 0o004) === 0
+      const mode = isPrivate ? content.mode & ~0o077 : content.mode
+      place(folder, basename(path), { ...content, mode }, () => undefined)
       return join(this.#lab, aside)
     })
   }
@@ -353,20 +366,20 @@ export class LocalFolder {
     return this.#withFile(path, constants.O_RDONLY, (fd) => readFileSync(fd))
   }
 
-  #versionOf(path: string, entry: Entry): string {
+  /** Returns the version of a file or a link of {@link list}. */
+  versionAt(path: string, entry: Entry): string {
     const known = this.#known.get(path, entry.stamp)
     if (known !== undefined) return known
     const readMs = performance.now()
-    const version = this.#versioning.versionOf({ data: this.contentOf(path, entry), mode: entry.mode })
+    const version = versionOf({ data: this.contentOf(path, entry), mode: entry.mode })
     this.#known.set(path, entry, version, readMs)
     return version
   }
 
   /** Extends a file that only grew, so that a program which has it open, such as `tail -f`, reads the rest. */
   #append(path: string, { data, mode, modified }: Content, old: Stats): boolean {
-    const isPlain = old.isFile() && old.nlink === 1 && (old.mode & 0o7300) === ((mode & 0o100) | 0o200)
-    const hasMode = this.#volume === undefined || (old.mode & 0o777) === carriedMode(mode)
-    if (!isPlain || !hasMode || isLinkMode(mode) || old.size > data.length) return false
+    const isPlain = old.isFile() && old.nlink === 1 && (old.mode & 0o7777) === (carriedMode(mode) | 0o200)
+    if (!isPlain || (mode & 0o200) === 0 || isLinkMode(mode) || old.size > data.length) return false
     return this.#withFile(path, constants.O_RDWR | constants.O_APPEND, (fd) => {
       if (!readFileSync(fd).equals(data.subarray(0, old.size))) return false
       try {
@@ -378,13 +391,6 @@ export class LocalFolder {
       futimesSync(fd, timeOf(modified), timeOf(modified))
       return true
     })
-  }
-
-  /** A lab's machine gets all files with the mode 644 or 755, so its version must not open a private file of the user. */
-  #withLocalMode(file: Content, original: Stats | undefined): Content {
-    if (this.#volume !== undefined) return file
-    const isPrivate = original?.isFile() === true && (original.mode & 0o004) === 0
-    return { ...file, mode: (file.mode & (isPrivate ? 0o700 : 0o755)) | 0o600 }
   }
 
   #withFile<T>(path: string, flags: number, work: (fd: number) => T): T {
@@ -428,9 +434,9 @@ export class LocalFolder {
 
   #openAgain(path: string, creates: boolean): TreeFolder | null {
     // A service that binds a folder above can replace any part of the path by a link.
-    using top = TreeFolder.root(this.#volume === undefined ? this.#lab : '/')
+    using top = TreeFolder.root(this.#isVolume ? '/' : this.#lab)
     // A lab that was moved must not look like an empty one.
-    using lab = top.below(this.#volume === undefined ? '' : this.#lab)
+    using lab = top.below(this.#isVolume ? this.#lab : '')
     try {
       return ignoring(creates ? [] : ['ENOENT'], () => lab.below(path, creates))
     } catch (error: unknown) {

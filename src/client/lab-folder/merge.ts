@@ -2,14 +2,15 @@
 import { reasonOf } from '#core/base/errors.ts'
 import { databaseOf, type Verdict } from '#core/files/edit-conflicts.ts'
 import {
-  type Content,
-  type Entry,
-  isBlocked,
-  isCopied,
   isFileVersion,
-  isFolderMode,
-  isFolderVersion
-} from './entries.ts'
+  isFolderVersion,
+  isSameContent,
+  mergedMode,
+  modeIn,
+  withMode
+} from '#core/files/file-versions.ts'
+import { parentOf } from '#core/files/pass-scopes.ts'
+import { type Content, type Entry, isBlocked, isCopied, isFolderMode } from './entries.ts'
 import type { GuestState } from './guest-folder.ts'
 import type { LocalFolder, LocalState } from './local-folder.ts'
 
@@ -20,7 +21,7 @@ export interface Merged {
   readonly changed: string[]
   /** The entries that the machines must get, in this order; undefined: the user removed it. */
   readonly outgoing: Map<string, Entry | undefined>
-  /** Entries that stay as they are, because the machine's folder was outdated or they are no plain files, with the place of the machine's version. */
+  /** Entries that stay as they are, because the machine's folder was outdated or they are of another kind, with the place of the machine's version. */
   readonly conflicts: { readonly file: string; readonly aside: string }[]
   /** Reasons why files of the lab's folder were not read. */
   readonly skipped: readonly string[]
@@ -30,15 +31,15 @@ export interface Merged {
 
 type GuestSide = Pick<GuestState, 'base' | 'entries' | 'contents'>
 
-/** Returns the files that the user has created, changed or deleted since the last pass, and that can reach the machine. */
+/** Returns the files that the user has created, changed or deleted since the last pass, and that can reach the machine. A new mode is no edit. */
 export function findEdits({ entries }: LocalState, guest: GuestSide): string[] {
   return [...new Set([...guest.base.keys(), ...entries.keys()])].filter((path) => {
     const ours = entries.get(path)
     const theirs = guest.entries.get(path)
     const last = guest.base.get(path)
-    if (ours?.version === last || ours?.version === theirs?.version) return false
+    if (isSameContent(ours?.version, last) || isSameContent(ours?.version, theirs?.version)) return false
     if (!isCopied(path) || isBlocked(entries, path) || isBlocked(guest.entries, path)) return false
-    if (theirs?.version !== last && isOtherKind(ours, theirs)) return false
+    if (!isSameContent(theirs?.version, last) && isOtherKind(ours, theirs)) return false
     return isFileVersion(ours?.version) || isFileVersion(theirs?.version)
   })
 }
@@ -56,41 +57,7 @@ export function mergeFolder(
 ): Merged {
   const base = new Map(guest.base)
   const merged: Merged = { base, changed: [], outgoing: new Map(), conflicts: [], skipped, failures: [] }
-  const merge = (path: string): void => {
-    const ours = entries.get(path)
-    const theirs = guest.entries.get(path)
-    const last = base.get(path)
-    const content = contentOf(theirs, guest.contents.get(path))
-    const verdict = verdicts.get(path)
-    const isRejected = verdict === 'reject'
-    const isConflict = isRejected || (ours?.version !== last && theirs?.version !== last)
-    const setAside = (): void => {
-      if (typeof content === 'object')
-        merged.conflicts.push({ file: local.fileOf(path), aside: local.setAside(path, content) })
-    }
-    if (verdict === 'postpone') return
-    if (verdict === 'withhold' || isBlocked(entries, path) || (isConflict && isOtherKind(ours, theirs))) {
-      if (isFinal && (isRejected || theirs?.version !== last)) setAside()
-      return
-    }
-    if (ours?.version !== theirs?.version) {
-      // The machine's mode must not open a private folder in a conflict.
-      const keepsMode = isConflict && isFolderVersion(ours?.version) && isFolderVersion(theirs?.version)
-      if (verdict === 'send' || keepsMode || (theirs?.version === last && !isRejected)) {
-        if (isConflict) setAside()
-        // If the machines do not get the file now, the next pass finds no conflict.
-        setVersion(base, path, theirs)
-        merged.outgoing.set(path, ours)
-        return
-      }
-      // A folder that still has files stays, and the next pass copies it back.
-      if (theirs === undefined && isFolderVersion(ours?.version)) base.delete(path)
-      local.write(path, content, ours, isRejected)
-      if (theirs !== undefined && content === 'folder') local.setMode(path, theirs.mode)
-      if (!isFolderVersion((theirs ?? ours)?.version)) merged.changed.push(path)
-    }
-    setVersion(base, path, theirs)
-  }
+  const sides: Sides = { local, entries, guest, isFinal, otherKinds: new Set() }
   // A folder is removed after its files, and created before them.
   const all = [...new Set([...base.keys(), ...entries.keys(), ...guest.entries.keys()])]
   const isSettled = (path: string): boolean =>
@@ -106,7 +73,7 @@ export function mergeFolder(
   for (const path of [...ordered.filter((one) => !isLast(one)), ...ordered.filter(isLast)])
     try {
       if (!isCopied(path)) base.delete(path)
-      else if (!isBlocked(guest.entries, path)) merge(path)
+      else if (!isBlocked(guest.entries, path)) mergeEntry(path, sides, verdicts.get(path), merged)
     } catch (error: unknown) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOTEMPTY' || guest.entries.has(path))
         merged.failures.push(`${local.fileOf(path)}: ${reasonOf(error)}`)
@@ -114,7 +81,64 @@ export function mergeFolder(
   return merged
 }
 
-/** Returns the versions of one side that differ from the base; null: it has deleted the entry. */
+interface Sides {
+  readonly local: LocalFolder
+  readonly entries: LocalState['entries']
+  readonly guest: GuestSide
+  readonly isFinal: boolean
+  /** The paths at which one side keeps a folder and the other one a file or a link, and those below them. */
+  readonly otherKinds: Set<string>
+}
+
+/** Writes one entry to the lab's folder, or adds it to the outgoing ones. Throws the system's errors. */
+function mergeEntry(path: string, sides: Sides, verdict: Verdict | undefined, merged: Merged): void {
+  if (verdict === 'postpone') return
+  const { local, entries, guest, isFinal, otherKinds } = sides
+  const { base, changed, outgoing, conflicts } = merged
+  const ours = entries.get(path)
+  const theirs = guest.entries.get(path)
+  const last = base.get(path)
+  const isRejected = verdict === 'reject'
+  const takesTheirs = isRejected || !isSameContent(theirs?.version, last)
+  const isConflict = isRejected || (takesTheirs && !isSameContent(ours?.version, last))
+  const setAside = (): void => {
+    const content = contentOf(theirs, guest.contents.get(path))
+    if (typeof content === 'object')
+      conflicts.push({ file: local.fileOf(path), aside: local.setAside(path, content) })
+  }
+  if (otherKinds.has(parentOf(path)) || (isConflict && isOtherKind(ours, theirs))) otherKinds.add(path)
+  if (verdict === 'withhold' || isBlocked(entries, path) || otherKinds.has(path)) {
+    if (isFinal && takesTheirs) setAside()
+    return
+  }
+  const mode = mergedMode(last, ours?.version, theirs?.version)
+  const differs = !isSameContent(ours?.version, theirs?.version)
+  const isSent = differs && (verdict === 'send' || !takesTheirs)
+  if (isSent && isConflict) setAside()
+  if (differs && !isSent) {
+    // A folder that still has files stays, and the next pass copies it back.
+    if (theirs === undefined && isFolderVersion(ours?.version)) base.delete(path)
+    const content = contentOf(entryWithMode(theirs, mode), guest.contents.get(path))
+    local.write(path, content, ours, isRejected)
+    if (theirs !== undefined && content === 'folder') local.setMode(path, theirs.mode)
+    if (!isFolderVersion((theirs ?? ours)?.version)) changed.push(path)
+  } else if (ours !== undefined && mode !== undefined && mode !== modeIn(ours.version)) {
+    local.setMode(path, (ours.mode & ~0o777) | mode)
+    if (isFileVersion(ours.version)) changed.push(path)
+  }
+  // If the machines do not get the user's changes now, the next pass finds no conflict.
+  setVersion(base, path, theirs)
+  if (isSent) outgoing.set(path, entryWithMode(ours, mode))
+  else if (mode !== undefined && mode !== modeIn(theirs?.version))
+    outgoing.set(path, entryWithMode(theirs, mode))
+}
+
+function entryWithMode(entry: Entry | undefined, mode: number | undefined): Entry | undefined {
+  if (entry?.version == null || mode === undefined) return entry
+  return { ...entry, mode: (entry.mode & ~0o777) | mode, version: withMode(entry.version, mode) }
+}
+
+/** Returns the contents of one side that differ from the base; null: it has deleted the entry. */
 export function changesOf({
   base,
   entries
@@ -122,7 +146,7 @@ export function changesOf({
   const changes = new Map<string, string | null>()
   for (const path of base.keys()) if (isCopied(path) && !entries.has(path)) changes.set(path, null)
   for (const [path, { version }] of entries)
-    if (version !== null && version !== base.get(path)) changes.set(path, version)
+    if (version !== null && !isSameContent(version, base.get(path))) changes.set(path, version)
   return changes
 }
 
@@ -169,7 +193,8 @@ export function replaceFiles(
   const merged = mergeReadOnly(ours, { base, entries })
   for (const path of keepsVersions ? merged.outgoing.keys() : []) {
     const content = contentOf(guest.entries.get(path), guest.contents.get(path))
-    if (typeof content === 'object' && base.get(path) !== guest.base.get(path)) local.setAside(path, content)
+    if (typeof content === 'object' && !isSameContent(base.get(path), guest.base.get(path)))
+      local.setAside(path, content)
   }
   return merged
 }
@@ -181,7 +206,7 @@ function setVersion(base: Map<string, string>, path: string, entry: Entry | unde
 
 function contentOf(entry: Entry | undefined, data: Uint8Array | undefined): Content | 'folder' | 'none' {
   if (entry === undefined) return 'none'
-  // Only a folder differs from the base without a content.
+  // The pass has read each file whose content differs from the base.
   return data === undefined ? 'folder' : { data, mode: entry.mode, modified: entry.modified }
 }
 

@@ -1,7 +1,9 @@
-/** Limits the passes of a large volume to a part of it (core/files/pass-scopes.ts). */
+/** Limits the passes of a large folder to a part of it (core/files/pass-scopes.ts). */
+import { isFolderVersion } from '#core/files/file-versions.ts'
 import { isListed, isSkipped, PassScopes, type Scope } from '#core/files/pass-scopes.ts'
-import { type Base, type Entries, isFolderVersion } from './entries.ts'
+import type { Base, Entries } from './entries.ts'
 import type { GuestState } from './guest-folder.ts'
+import { isImageVersion } from './lab-marks.ts'
 
 export class PartialPasses {
   readonly #scopes = new PassScopes()
@@ -10,6 +12,8 @@ export class PartialPasses {
 
   /** Returns null for a pass of the whole folder. */
   next(base: Base): Scope | null {
+    // No pass would enter the folders of an image, because the base does not show them as folders.
+    if (base.values().some(isImageVersion)) return null
     return this.#scopes.next(base, isFolderVersion)
   }
 

@@ -15,27 +15,24 @@ export function reportOf(
   merged: Merged,
   unsent: readonly string[]
 ): Pick<Pass, 'skipped' | 'isComplete' | 'trouble'> {
-  const isVolume = copy.volume !== undefined
-  // A socket or a pipe has no data that a volume could lose.
+  // A socket or a pipe has no data that could be lost.
   const hasData = (path: string): boolean =>
     !specialTypes.includes((state.entries.get(path)?.mode ?? 0) & constants.S_IFMT)
-  const omitted = isVolume ? state.skipped.filter(hasData) : state.skipped
+  const omitted = state.skipped.filter(hasData)
   const describe = (paths: readonly string[], why: string): string[] =>
     paths.slice(0, 1).map((path) => `${copy.path}${path}${andMore(paths)}: ${why}`)
   const skipped = [
     ...merged.conflicts.map(
       ({ file, aside }) => `${file} is newer or no plain file, so the file of ${copy.entity} is ${aside}`
     ),
-    ...describe(
-      omitted,
-      isVolume ? 'the mirror omits .git and invalid names' : 'only plain files outside .git are copied'
-    ),
-    ...describe(state.unread, `not readable, or ${isVolume ? 'it' : 'the folder'} exceeds ${limit}`),
+    ...describe(omitted, 'the mirror omits .git and invalid names'),
+    ...describe(state.unread, `not readable, or it exceeds ${limit}`),
     ...[merged.failures, merged.skipped, unsent].flatMap((all) =>
       all.slice(0, 1).map((one) => one + andMore(all, ';'))
     )
   ]
-  const missing = merged.failures.length + state.unread.length + (isVolume ? omitted.length : 0)
+  const missing =
+    merged.failures.length + state.unread.length + (copy.volume === undefined ? 0 : omitted.length)
   const trouble = troubleOf(copy, state, merged, unsent)
   return {
     skipped,
@@ -53,7 +50,7 @@ function troubleOf(
   if (copy.isStarting === true && unsent.length > 0) return `its files do not fit into ${copy.entity}`
   if (failures.length > 0) return 'files cannot be written there'
   if (isTooLarge) return `its largest files are left out, because it exceeds ${limit}`
-  return copy.volume !== undefined && skipped.length > 0 ? 'files cannot be read there' : null
+  return skipped.length > 0 ? 'files cannot be read there' : null
 }
 
 function andMore({ length }: readonly string[], separator = ''): string {

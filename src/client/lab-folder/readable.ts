@@ -5,7 +5,6 @@ import { printable } from '#core/base/printable.ts'
 import { hiddenPaths, mirroredVolumesOf } from '#core/files/mirrored-volumes.ts'
 import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { homeOf } from './folder-sync.ts'
-import { KnownVersions } from './known-versions.ts'
 import { LocalFolder } from './local-folder.ts'
 
 /** Throws ViolinError `refused` unless the mirror can fill each new writable volume with all files of its folder. */
@@ -28,8 +27,7 @@ export function assertReadable(running: readonly TopologyEntity[], { entities, l
 
 function findUnreadable(home: string, folder: string, hidden: readonly string[]): string[] {
   try {
-    const options = { hidden, known: new KnownVersions() }
-    return new LocalFolder(home, relative(home, folder), undefined, options).findUnreadable()
+    return new LocalFolder(home, relative(home, folder), { hidden }).findUnreadable()
   } catch (error: unknown) {
     return [`${folder}: ${reasonOf(error)}`]
   }

@@ -7,7 +7,7 @@ import { existsSync, statSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import type { Plan, Show, ShowEntity } from '#api/results.ts'
-import { reasonOf } from '#core/base/errors.ts'
+import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { isInBind, type MachineBind, permissionOf } from '#core/files/lab-binds.ts'
 import { hiddenPaths, mirroredVolumesOf } from '#core/files/mirrored-volumes.ts'
@@ -21,8 +21,15 @@ import { withRunningNetwork } from '#importer/network/running-network.ts'
 import { spawn } from '#process/spawn.ts'
 import { appliedSourceOf, labBindsOf, labSourceOf } from '#core/files/lab-paths.ts'
 import { programCommand } from '../base/program.ts'
-import { emptyFolders, filesIn, withBoundFiles, withRunningFiles } from './bound-files.ts'
+import {
+  emptyFolders,
+  filesIn,
+  withBoundFiles,
+  withMemoryForMirror,
+  withRunningFiles
+} from './bound-files.ts'
 import { removeStates } from './copy-state.ts'
+import type { Entries } from './entries.ts'
 import { FolderSync } from './folder-sync.ts'
 import { mirrorArguments } from './other-mirrors.ts'
 import { homesOf, type LabFolder, type SavedFolders, saveFolders, type SaveOptions } from './save-folders.ts'
@@ -35,12 +42,13 @@ import { currentFolder, withCurrentBinds } from './current-files.ts'
  */
 function withMark(topology: Topology, lab: string): Topology {
   const file = { path: markOf(lab), mode: 0o644, data: new Uint8Array() }
+  const lists = new Map<string, Entries>()
+  const entriesOf = ({ source }: MachineBind): Entries =>
+    lists.getOrInsertComputed(source, () => listFolder(lab, source))
   const entities = topology.entities.map((entity) =>
-    withBoundFiles(entity, labBindsOf(entity), (bind) => [
+    withBoundFiles(withMemoryForMirror(entity, entriesOf), labBindsOf(entity), (bind) => [
       file,
-      ...emptyFolders(new LocalFolder(lab, bind.source, bind.path).read().entries).filter(({ path }) =>
-        isInBind(bind, bind.path + path)
-      ),
+      ...emptyFolders(entriesOf(bind)).filter(({ path }) => isInBind(bind, bind.path + path)),
       ...filesIn(entity, bind)
     ])
   )
@@ -49,6 +57,16 @@ function withMark(topology: Topology, lab: string): Topology {
     source: appliedSourceOf(source),
     files: [file, ...folder.files]
   }))
+}
+
+/** Throws ViolinError. */
+function listFolder(lab: string, source: string): Entries {
+  try {
+    return new LocalFolder(lab, source).list()
+  } catch (error: unknown) {
+    const what = `${join(lab, source)} cannot be mirrored: ${reasonOf(error)}`
+    throw new ViolinError('refused', what, 'bind a smaller, readable folder', { cause: error })
+  }
 }
 
 function isDown(machine: ShowEntity | undefined): boolean {

@@ -14,9 +14,11 @@ export interface Update {
   readonly path: string
   /** Null: the entry is removed. */
   readonly content: Content | null
+  /** Only the mode changes, so programs that have the file open keep it. */
+  readonly isModeOnly?: boolean
 }
 
-/** A volume gets exact modes and times. In a lab's folder, only a bind has owners. */
+/** A shared folder has no owners. */
 export type FolderKind = 'volume' | 'bind' | 'shared'
 
 type Owner = Pick<GuestEntry, 'uid' | 'gid'>
@@ -27,7 +29,7 @@ const maxSingleSyncs = 32
 const newFolder: Content = { data: new Uint8Array(), mode: constants.S_IFDIR | 0o755, modified: Infinity }
 
 export class UpdateArchive {
-  /** The time that each written entry gets in a volume. */
+  /** The time that each written entry gets. */
   readonly times: Map<string, number> = new Map()
   readonly #listed: ReadonlyMap<string, GuestEntry>
   readonly #kind: FolderKind
@@ -36,7 +38,8 @@ export class UpdateArchive {
   /** The paths that must be as they were listed. */
   readonly #checked: string[] = []
   readonly #removed = { files: [] as string[], folders: [] as string[] }
-  readonly #modeCommands: string[] = []
+  /** The paths that get each mode. */
+  readonly #modes = new Map<number, string[]>()
   /** The new folders, with their names in the archive. */
   readonly #created = new Map<string, Owner & { readonly name: string }>()
   /** The names in the archive that move to each existing folder. */
@@ -46,7 +49,7 @@ export class UpdateArchive {
   constructor(updates: readonly Update[], listed: ReadonlyMap<string, GuestEntry>, kind: FolderKind) {
     this.#listed = listed
     this.#kind = kind
-    for (const { path, content } of updates) this.#add(path, content)
+    for (const update of updates) this.#add(update)
   }
 
   parts(): Uint8Array[] {
@@ -69,14 +72,13 @@ export class UpdateArchive {
     return [...this.#parts, ...own, tarEnd]
   }
 
-  #add(path: string, content: Content | null): void {
+  #add({ path, content, isModeOnly = false }: Update): void {
     const present = this.#listed.get(path)
     const wasFolder = present !== undefined && isFolderMode(present.mode)
     const isFolder = content !== null && isFolderMode(content.mode)
     this.#paths.add(path)
-    if (wasFolder && isFolder) {
-      const mode = carriedMode(content.mode).toString(8)
-      if (this.#kind === 'volume') this.#modeCommands.push(`chmod ${mode} ${quote(`.${path}`)}`)
+    if (content !== null && (isModeOnly || (wasFolder && isFolder))) {
+      this.#modes.getOrInsert(carriedMode(content.mode), []).push(path)
       return
     }
     if (content !== null && !this.#provideFolder(parentOf(path))) return
@@ -91,7 +93,7 @@ export class UpdateArchive {
     if (this.#created.has(path)) return true
     const present = this.#listed.get(path)
     if (present !== undefined) return isFolderMode(present.mode)
-    this.#add(path, newFolder)
+    this.#add({ path, content: newFolder })
     return this.#created.has(path)
   }
 
@@ -107,7 +109,7 @@ export class UpdateArchive {
     const ownTime = Math.min(Math.max(0, content.modified), Math.floor(Date.now() / 1_000))
     const modified = ownTime === replaced?.modified ? ownTime + 1 : ownTime
     this.times.set(path, modified)
-    const header = { name, target: '', size: 0, uid, gid, modified, mode: this.#modeOf(content, replaced) }
+    const header = { name, target: '', size: 0, uid, gid, modified, mode: carriedMode(content.mode) }
     const { data, mode } = content
     if (isFolderMode(mode)) {
       this.#created.set(path, { name, uid, gid })
@@ -130,16 +132,6 @@ export class UpdateArchive {
     return name
   }
 
-  /** In a lab, a replaced file keeps its mode, apart from the permission to execute. */
-  #modeOf({ mode }: Content, replaced: GuestEntry | undefined): number {
-    if (this.#kind === 'volume') return carriedMode(mode)
-    if (isFolderMode(mode)) return 0o755
-    if (replaced === undefined) return mode & (this.#kind === 'bind' ? 0o755 : 0o777)
-    const former = replaced.mode & 0o777
-    if ((former & 0o100) === (mode & 0o100)) return former
-    return (mode & 0o100) === 0 ? former & 0o666 : former | 0o100 | ((former & 0o044) >> 2)
-  }
-
   #commands(): string[] {
     const inFolder = (path: string): string => quote(`.${path}`)
     const moves = [...this.#moves].flatMap(([folder, { names }]) =>
@@ -147,11 +139,17 @@ export class UpdateArchive {
         (group) => `mv -f ${group} ${inFolder(`${folder}/`)}`
       )
     )
+    // `chmod` alone would follow a link that has taken the place of a file.
+    const modes = [...this.#modes].flatMap(([mode, paths]) =>
+      inGroups(paths.map(inFolder)).map(
+        (group) => `find ${group} -maxdepth 0 ! -type l -exec chmod ${mode.toString(8)} {} +`
+      )
+    )
     return [
       ...inGroups(this.#removed.files.map(inFolder)).map((group) => `rm -f ${group}`),
       ...inGroups(this.#removed.folders.map(inFolder)).map((group) => `rmdir ${group}`),
       ...moves,
-      ...this.#modeCommands,
+      ...modes,
       this.#syncCommand()
     ]
   }

@@ -115,9 +115,7 @@ export class Lifecycle {
       on: false,
       timeoutMs: request.timeoutMs
     })
-    this.#notify(
-      `the changed binds of ${stopping.join(', ')} begin again with the plain files of the lab's folder`
-    )
+    this.#notify(`the changed binds of ${stopping.join(', ')} begin again with the files of the lab's folder`)
     const topology = next.withCurrentFiles(stopping, former.bindSourcesOf(stopping)) ?? request.topology
     yield* this.#service.apply({ ...request, topology })
   }

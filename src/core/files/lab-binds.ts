@@ -24,9 +24,9 @@ export function bindMark({ path, source, isReadOnly }: Bind): string {
   return `${marksFolder}${path}/.violin-${isReadOnly ? 'ro' : 'rw'}/${source}`
 }
 
-/** Returns the mark of a path that is no part of the bound folder above it. */
-export function otherMark(path: string): string {
-  return `${marksFolder}${path}/.violin-other`
+/** Returns all marks of a bind. `others`: the paths in the machine that lie in the bound folder, but are no part of it. */
+export function bindMarksOf(bind: Bind, others: readonly string[]): string[] {
+  return [bindMark(bind), ...others.map((path) => `${marksFolder}${path}/.violin-other`)]
 }
 
 export function markedBinds({ files }: Pick<TopologyEntity, 'files'>): MachineBind[] {
@@ -46,4 +46,10 @@ export function isInBind({ path, others }: MachineBind, file: string): boolean {
 /** Returns what a host must have bound itself to sync a folder. So no record can make a read-only folder writable. */
 export function permissionOf({ source, isReadOnly }: Omit<Bind, 'path'>): string {
   return isReadOnly ? `.ro/${source}` : source
+}
+
+/** Returns the mode that an entry of a bind gets in its node. The entries belong to root there, so ssh checks their modes. */
+export function modeAt(path: string, mode: number): number {
+  if (path.startsWith('/root/.ssh/')) return mode & ~0o077
+  return /\/\.ssh(?:\/|$)/.test(path) ? mode & ~0o022 : mode
 }

@@ -88,7 +88,12 @@ export function filesMemory({
   files,
   keep
 }: Pick<TopologyEntity, 'files'> & { readonly keep?: TopologyEntity['keep'] }): number {
-  const pages = files.reduce((sum, file) => sum + Math.ceil(sizeOfFile(file) / pageBytes), 0)
+  return keep === undefined ? memoryForSizes(files.map(sizeOfFile)) : 0
+}
+
+/** As {@link filesMemory}, for files with these numbers of bytes. */
+export function memoryForSizes(sizes: readonly number[]): number {
+  const pages = sizes.reduce((sum, size) => sum + Math.ceil(size / pageBytes), 0)
   const filesMiB = Math.ceil((pages * pageBytes) / 2 ** 20)
-  return keep !== undefined || filesMiB <= 1 ? 0 : 2 * filesMiB
+  return filesMiB <= 1 ? 0 : 2 * filesMiB
 }

@@ -1,5 +1,5 @@
 /** Decides which bound folders of a lab its nodes mount. The others are mirrored or copied (shared-folders.ts). */
-import type { Bind } from '#core/files/lab-binds.ts'
+import { type Bind, bindMarksOf } from '#core/files/lab-binds.ts'
 import { takesChanges } from '#core/files/lab-paths.ts'
 import { servicePaths } from '#core/routing/config-paths.ts'
 import { contentAt } from '#core/spec/line-ends.ts'
@@ -33,6 +33,21 @@ interface FolderUse extends Bind {
 /** Returns the paths of the folders in a lab that its nodes bind, and that may get their changes. */
 export function boundSourcesOf({ nodes }: ForeignLab): string[] {
   return [...new Set(nodes.flatMap(usesOf).map(({ source }) => source))].filter(takesChanges)
+}
+
+/** Returns the sources that are mirrored in all their nodes, unless they are mounted. None of them becomes a copy. */
+export function mirroredSourcesOf({ nodes }: ForeignLab, missingImages: MissingImages): Set<string> {
+  const uses = nodes.flatMap(usesOf)
+  const isSure = (use: FolderUse): boolean =>
+    obstacleOf(use, missingImages) === null &&
+    bindMarksOf(use, innerPathsOf(use)).every((mark) => isEntityPath(mark))
+  const others = uses.filter((use) => !isSure(use))
+  const isFree = (use: FolderUse): boolean => !others.some(({ source }) => areNested(source, use.source))
+  return new Set(uses.filter(isFree).map(({ source }) => source))
+}
+
+function innerPathsOf({ node, path }: FolderUse): string[] {
+  return node.files.map((file) => file.bind?.path ?? file.path).filter((one) => one.startsWith(`${path}/`))
 }
 
 /** What the host says about a source. */

@@ -6,7 +6,7 @@ import type { ForeignFile, ForeignFolder, ForeignNode, Notes, Place } from '../f
 import type { Node } from '../node.ts'
 import { frrFolder } from '../services/frr.ts'
 import { vtyshPath } from '#core/routing/config-paths.ts'
-import { bindMark, otherMark } from '#core/files/lab-binds.ts'
+import { bindMarksOf } from '#core/files/lab-binds.ts'
 import { takesChanges } from '#core/files/lab-paths.ts'
 
 /** Adds a note for each shared folder that differs from a mounted one. `isInSync`: changes reach the lab's folder, and come from it. */
@@ -77,7 +77,7 @@ export function withBindMarks(node: Node, notes: Notes): Node {
       .map((file) => file.bind?.path ?? file.path)
       .concat(node.frr === null ? [] : vtyshPath)
       .filter((one) => one.startsWith(`${path}/`))
-    const own = [bindMark(bind), ...others.map(otherMark)]
+    const own = bindMarksOf(bind, others)
     const why = own.every((mark) => isEntityPath(mark))
       ? whyCopy(node, bind)
       : 'its path is too long or not valid'

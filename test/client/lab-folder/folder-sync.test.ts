@@ -1,5 +1,6 @@
 /** Tests how a shared folder and the folder of its lab follow each other. */
 import assert from 'node:assert/strict'
+import { hash } from 'node:crypto'
 import {
   appendFileSync,
   chmodSync,
@@ -7,10 +8,12 @@ import {
   closeSync,
   existsSync,
   globSync,
+  linkSync,
   mkdirSync,
   openSync,
   readFileSync,
   readdirSync,
+  readlinkSync,
   renameSync,
   rmSync,
   statSync,
@@ -22,7 +25,7 @@ import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import type { Service } from '#api/contract.ts'
 import { CopyStateFile } from '#client/lab-folder/copy-state.ts'
-import { formerBasePath, versionOf } from '#client/lab-folder/entries.ts'
+import { formerBasePath } from '#client/lab-folder/entries.ts'
 import type { Copy } from '#client/lab-folder/contract.ts'
 import { FolderSync } from '#client/lab-folder/folder-sync.ts'
 import { LocalFolder } from '#client/lab-folder/local-folder.ts'
@@ -32,7 +35,7 @@ import { fileNeeds, needs } from '../../support/abilities.ts'
 import type { ShowEntity } from '#api/results.ts'
 import { saveFolders } from '#client/lab-folder/save-folders.ts'
 import { scratchFolder } from '../../support/scratch-folder.ts'
-import { session, type Texts, textsOf, write } from './shell-machine.ts'
+import { listOf, session, type Texts, textsOf, write } from './shell-machine.ts'
 
 await fileNeeds('the guest system')
 
@@ -77,7 +80,7 @@ function labOf(t: TestContext, first: Texts, owner?: number) {
   const show = () => Promise.resolve({ id: 'lab', name: 'lab', entities })
   const save = () =>
     saveFolders({ violin: 'lab', lab, folders, show }, { sync, exactFor: ['pc'], stopping: [] })
-  return { root, lab, ours, theirs, pass, passOfNewProcess, save, aside, rejected }
+  return { root, lab, ours, theirs, service, copy, pass, passOfNewProcess, save, aside, rejected }
 }
 
 test('changes travel in both directions, the machine wins a conflict, and no version of the user is lost', async (t) => {
@@ -130,6 +133,89 @@ test('a private file stays private when the machine changes it', async (t) => {
   write(theirs, { key: 'new' })
   await pass()
   assert.deepEqual([textsOf(ours), statSync(join(ours, 'key')).mode & 0o777], [{ key: 'new' }, 0o600])
+})
+
+test('links and modes travel in both directions', async (t) => {
+  const { ours, theirs, pass } = labOf(t, { 'a/key': '', 'b/key': '' })
+  await pass()
+  for (const [side, folder] of [
+    [ours, 'a'],
+    [theirs, 'b']
+  ] as const) {
+    chmodSync(join(side, folder), 0o750)
+    chmodSync(join(side, folder, 'key'), 0o640)
+    writeFileSync(join(side, folder, 'new'), '', { mode: 0o400 })
+    symlinkSync('../missing', join(side, folder, 'link'))
+  }
+  assert.deepEqual((await pass()).skipped, [])
+  const expected = ['a', 'b'].flatMap((folder) => [
+    `d 750 ${folder}`,
+    `f 400 ${folder}/new`,
+    `f 640 ${folder}/key`,
+    `l 777 ${folder}/link ../missing`
+  ])
+  for (const side of [ours, theirs]) assert.deepEqual(listOf(side), expected.toSorted())
+})
+
+test('a new mode conflicts with no writer, and changes no file outside the folder', async (t) => {
+  const { root, ours, theirs, pass, rejected } = labOf(t, { log: 'line', linked: '' })
+  await pass()
+  const writer = openSync(join(theirs, 'log'), 'a')
+  t.after(() => closeSync(writer))
+  linkSync(join(ours, 'linked'), join(root, 'outside'))
+  chmodSync(join(theirs, 'linked'), 0o666)
+  chmodSync(join(ours, 'log'), 0o600)
+  appendFileSync(writer, ' during')
+  await pass()
+  appendFileSync(writer, ' after')
+  await pass()
+  for (const side of [ours, theirs])
+    assert.deepEqual(
+      [listOf(side), textsOf(side)['log']],
+      [['f 600 log', 'f 666 linked'], 'line during after']
+    )
+  assert.deepEqual([rejected(), statSync(join(root, 'outside')).mode & 0o777], [{}, 0o644])
+})
+
+test('the base of release 0.6.0 has no modes, and each side keeps those that it has chosen', async (t) => {
+  const first = { key: 'first', 'pg/rows': 'first', conf: 'first', gone: 'first' }
+  const { lab, ours, theirs, passOfNewProcess, rejected } = labOf(t, first)
+  rmSync(join(theirs, labMark))
+  const base = [['/pg', 'folder'], ...Object.keys(first).map((name) => [`/${name}`, hash('sha256', 'first')])]
+  write(join(lab, '.violin-mirror'), { 'lab/copy': JSON.stringify({ base, incoming: [], withheld: [] }) })
+  for (const [path, mode] of Object.entries({ key: 0o600, pg: 0o775, 'pg/rows': 0o664, conf: 0o664 }))
+    chmodSync(join(ours, path), mode)
+  for (const [path, mode] of Object.entries({ pg: 0o700, 'pg/rows': 0o600 }))
+    chmodSync(join(theirs, path), mode)
+  write(theirs, { key: 'guest', 'pg/rows': 'guest' })
+  write(ours, { conf: 'user' })
+  rmSync(join(theirs, 'gone'))
+  await passOfNewProcess()
+  for (const side of [ours, theirs]) {
+    assert.deepEqual(textsOf(side), { key: 'guest', 'pg/rows': 'guest', conf: 'user' })
+    assert.deepEqual(listOf(side), ['d 700 pg', 'f 600 key', 'f 600 pg/rows', 'f 664 conf'])
+  }
+  assert.deepEqual(rejected(), {})
+})
+
+test('a start fills a folder beyond the limit of a lab, and later passes compare a part of it', async (t) => {
+  const { ours, theirs, lab, service, copy } = labOf(t, { 'src/main.js': 'first' })
+  const packages = Array.from({ length: 10_500 }, (_, index) => [`modules/${index % 500}/${index}.js`, ''])
+  write(ours, Object.fromEntries(packages))
+  const sync = new FolderSync(service, lab, false)
+  assert.deepEqual((await sync.pass({ ...copy, isStarting: true })).skipped, [])
+  assert.deepEqual(listOf(theirs), listOf(ours))
+  const read = t.mock.method(LocalFolder.prototype, 'read')
+  write(ours, { 'src/main.js': 'user' })
+  write(theirs, { 'src/out': 'guest' })
+  await sync.pass(copy)
+  for (const side of [ours, theirs])
+    assert.deepEqual(textsOf(join(side, 'src')), { 'main.js': 'user', out: 'guest' })
+  assert.ok(read.mock.calls.every(({ result }) => result!.entries.size < 5_000))
+  write(theirs, { 'modules/499/499.js': 'guest' })
+  await new FolderSync(service, lab, true).pass(copy)
+  assert.equal(textsOf(join(ours, 'modules/499'))['499.js'], 'guest')
+  assert.deepEqual(listOf(theirs), listOf(ours))
 })
 
 test('a file that is open for writing stays that file, and the edits in its directory are kept aside', async (t) => {
@@ -291,7 +377,7 @@ test('a copy that started unfilled gets only edits while it runs, and the files 
 
 test('a folder of release 0.5.0 loses its bookkeeping, and its base decides the first pass', async (t) => {
   const { lab, ours, theirs, pass, rejected } = labOf(t, { db: 'first', conf: 'first' })
-  const version = versionOf({ data: Buffer.from('saved'), mode: 0o644 })
+  const version = hash('sha256', 'saved')
   const base = ['db', 'conf', 'journal'].map((name) => `${version} /${name}\n`).join('')
   const bookkeeping = { '.violin-first': '', '.violin-edits-0123abcd-89abcdef': '', 'sub/.violin-folder': '' }
   write(theirs, { db: 'later', conf: 'saved', [formerBasePath(lab)]: base, ...bookkeeping })
@@ -356,7 +442,7 @@ test('a lab that was moved, and a copy that is being removed or unmounted, remov
   assert.deepEqual([textsOf(ours), textsOf(theirs)], [{ file: 'first' }, { file: 'first' }])
 })
 
-test('links are neither followed nor copied, and a forged base leads nowhere', async (t) => {
+test('links are copied but never followed, and a forged base leads nowhere', async (t) => {
   const { root, lab, ours, theirs, pass, aside } = labOf(t, { mine: 'user' })
   const outside = join(root, 'outside')
   write(outside, { file: 'secret' })
@@ -364,13 +450,15 @@ test('links are neither followed nor copied, and a forged base leads nowhere', a
   for (const link of ['file', 'leak']) symlinkSync(join(outside, 'file'), join(ours, link))
   symlinkSync(outside, join(theirs, 'link'))
   write(theirs, { 'folder/new': 'guest', file: 'guest', '.git/config': 'guest', added: 'guest' })
-  assert.match((await pass()).skipped.join('\n'), /and 1 more: only plain files outside \.git/)
-  assert.deepEqual(readdirSync(ours).toSorted(), ['added', 'file', 'folder', 'leak', 'mine'])
-  assert.deepEqual(aside(), { 'folder/new': 'guest', file: 'guest' })
-  assert.ok(!existsSync(join(theirs, 'leak')))
+  assert.match((await pass()).skipped.join('\n'), /\.git: the mirror omits \.git/)
+  assert.deepEqual(readdirSync(ours).toSorted(), ['added', 'file', 'folder', 'leak', 'link', 'mine'])
+  assert.deepEqual(aside(), { 'folder/new': 'guest' })
+  assert.deepEqual(
+    [readlinkSync(join(theirs, 'leak')), readlinkSync(join(ours, 'link'))],
+    [join(outside, 'file'), outside]
+  )
   write(theirs, {
-    [formerBasePath(lab)]:
-      `folder /../../outside\nfolder /folder/file\n${versionOf({ data: Buffer.from('user'), mode: 0o644 })} /mine\n`
+    [formerBasePath(lab)]: `folder /../../outside\nfolder /folder/file\n${hash('sha256', 'user')} /mine\n`
   })
   rmSync(join(lab, '.violin-replaced'), { recursive: true })
   symlinkSync(outside, join(lab, '.violin-replaced'))

@@ -1,5 +1,5 @@
 /** A shell in a temporary folder stands for a machine. */
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { Duplex, PassThrough } from 'node:stream'
@@ -50,4 +50,17 @@ export function textsOf(...folders: string[]): Texts {
         .map((file) => [relative(folder, file), readFileSync(file, 'utf8')])
     )
   )
+}
+
+/** Returns the type, mode, path and target of all entries. */
+export function listOf(folder: string): string[] {
+  const lines = execFileSync('find', ['-mindepth', '1', '-printf', '%y %m %P %l\n'], {
+    cwd: folder,
+    encoding: 'utf8'
+  })
+  return lines
+    .split('\n')
+    .map((line) => line.trim())
+    .filter(Boolean)
+    .toSorted()
 }

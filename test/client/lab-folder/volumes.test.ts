@@ -21,7 +21,7 @@ import { listRejectedEdits } from '#client/lab-folder/rejected-edits.ts'
 import type { FreezeRequest, SessionRequest } from '#core/base/session.ts'
 import { fileNeeds } from '../../support/abilities.ts'
 import { scratchFolder } from '../../support/scratch-folder.ts'
-import { session, type Texts, textsOf, write } from './shell-machine.ts'
+import { listOf, session, type Texts, textsOf, write } from './shell-machine.ts'
 
 await fileNeeds('the guest system')
 
@@ -65,19 +65,6 @@ function projectOf(t: TestContext, first: Texts, isReadOnly = false) {
     save: () => new FolderSync(service, project, true).pass({ ...copy, isExact: true }),
     aside: (): Texts => textsOf(...globSync(join(project, '.violin-replaced/*/app')))
   }
-}
-
-/** Returns the type, mode, path and target of all entries. */
-function listOf(folder: string): string[] {
-  const lines = execFileSync('find', ['-mindepth', '1', '-printf', '%y %m %P %l\n'], {
-    cwd: folder,
-    encoding: 'utf8'
-  })
-  return lines
-    .split('\n')
-    .map((line) => line.trim())
-    .filter(Boolean)
-    .toSorted()
 }
 
 test('links and modes pass both ways, and replace files and folders', async (t) => {

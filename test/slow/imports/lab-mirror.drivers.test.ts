@@ -1,11 +1,13 @@
 /** Programs write to the bound folders of a lab, while its user reads and edits the mirror. */
 import assert from 'node:assert/strict'
-import { copyFileSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, copyFileSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { after, test, type TestContext } from 'node:test'
 import { busyboxPath } from '#process/guest-system.ts'
+import { listOf, write } from '../../client/lab-folder/shell-machine.ts'
 import { dockerArchive, layerOf } from '../../images/saved-image.ts'
 import { testedDrivers } from '../../support/drivers.ts'
 import { buildTreeTool, checkDatabase, startWriter, treeToolPath } from '../../support/tree-tool.ts'
@@ -30,12 +32,18 @@ await home.violin('image', 'import', join(work, 'app.tar'))
 /** The lab's folder `own` is a bind of the node `a` alone. */
 const places = { own: '/var/lib/app', out: '/data' }
 
-async function startLab(t: TestContext, driver: string, exec: string[] = []) {
+async function startLab(
+  t: TestContext,
+  driver: string,
+  exec: string[] = [],
+  prepare?: (lab: string) => void
+) {
   const lab = mkdtempSync(join(work, 'lab-'))
   for (const source of Object.keys(places)) {
     mkdirSync(join(lab, source))
     writeFileSync(join(lab, source, 'log'), 'first\n')
   }
+  prepare?.(lab)
   copyFileSync(buildTreeTool(), join(lab, 'tool'))
   const nodes = {
     a: {
@@ -88,6 +96,69 @@ for (const driver of testedDrivers) {
         source
       )
     }
+  })
+
+  test(`the programs find the links and modes of the lab, and theirs reach it: ${driver}`, async (t) => {
+    const describe = Object.values(places).map(
+      (path) => `stat -c %a ${path}/log ${path}/sub; readlink ${path}/sub/link`
+    )
+    const { lab, output } = await startLab(
+      t,
+      driver,
+      [`sh -c '(${describe.join('; ')}) >/seen'`],
+      (folder) => {
+        for (const source of Object.keys(places)) {
+          chmodSync(join(folder, source, 'log'), 0o640)
+          mkdirSync(join(folder, source, 'sub'), 0o700)
+          symlinkSync('..', join(folder, source, 'sub/link'))
+        }
+      }
+    )
+    assert.doesNotMatch(output, /not imported/)
+    assert.equal(await inside(home, 'net/a', 'cat', '/seen'), '640\n700\n..\n640\n700\n..')
+    for (const path of Object.values(places))
+      await inside(
+        home,
+        'net/a',
+        'sh',
+        '-ec',
+        `cd ${path}; chmod 750 sub; touch key; chmod 600 key; ln -s /etc/passwd out`
+      )
+    await home.violin('down', 'net')
+    rmSync(join(lab, 'out/last'))
+    for (const source of Object.keys(places))
+      assert.deepEqual(listOf(join(lab, source)), [
+        'd 750 sub',
+        'f 600 key',
+        'f 640 log',
+        'l 777 out /etc/passwd',
+        'l 777 sub/link ..'
+      ])
+  })
+
+  test(`folders beyond the limit of a lab are whole at the start, and restart no node: ${driver}`, async (t) => {
+    const lab = mkdtempSync(join(work, 'lab-'))
+    const modules = Array.from({ length: 10_500 }, (_, index) => [`modules/${index % 500}/${index}.js`, 'x'])
+    write(join(lab, 'app'), { ...Object.fromEntries(modules), 'main.js': 'first' })
+    const exec = [`sh -c 'find /app -type f | wc -l >/seen'`]
+    const nodes = { a: { exec, binds: ['app:/app'] }, b: { exec, binds: ['app:/app:ro'] } }
+    write(lab, {
+      'big.clab.yml': JSON.stringify({ name: 'big', topology: { defaults: { kind: 'linux' }, nodes } })
+    })
+    t.after(() => home.runViolin(['down', 'big', '--yes']))
+    const up = async () =>
+      succeeded(await home.runViolin(['up', lab, '--driver', driver, '--pull', 'never'])).stderr
+    await up()
+    for (const node of ['big/a', 'big/b']) assert.equal(await inside(home, node, 'cat', '/seen'), '10501')
+    await inside(home, 'big/a', 'sh', '-c', 'echo result >/app/a-result')
+    writeFileSync(join(lab, 'app/main.js'), 'second')
+    const shown = () => inside(home, 'big/b', 'sh', '-c', 'cat /app/a-result /app/main.js; :')
+    await until('both changes', shown, (text) => text === 'result\nsecond')
+    await up()
+    for (const node of ['big/a', 'big/b']) assert.equal(await inside(home, node, 'cat', '/seen'), '10501')
+    await home.violin('restart', 'big/b')
+    assert.equal(await inside(home, 'big/b', 'cat', '/seen'), '10502')
+    assert.doesNotMatch(succeeded(await home.runViolin(['down', 'big'])).stderr, /not saved/)
   })
 
   test(`an edit of an open file is kept and named, and another one arrives: ${driver}`, async (t) => {

@@ -124,7 +124,10 @@ test('a mounted folder can outgrow the limits of a lab', async () => {
   const { stderr } = await violin(['up', folder, ...flags])
   assert.doesNotMatch(stderr, /files \(/)
   assert.equal(await sh('large/a', 'ls /own; cat /etc/note; echo " $WORD"'), '/own\nnote word')
-  refused(await attempt(['up', folder, '--pull', 'never']), /more than 10000 files/)
+  refused(
+    await attempt(['import', folder, '--output', join(work, 'large.violin.yaml')]),
+    /more than 10000 files/
+  )
   await violin(['down', folder])
 })
 

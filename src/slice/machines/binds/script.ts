@@ -131,7 +131,7 @@ function prepareCommands(setup: Setup, bind: KeptBind, all: readonly KeptBind[])
   ]
 }
 
-/** The versions are those of the mirror's base (client/lab-folder/entries.ts). */
+/** The versions have the short form of core/files/file-versions.ts. */
 function versionLines(files: readonly EntityFile[]): string[] {
   const folders = new Set(files.flatMap(({ path }) => parentFolders(path.slice(1))))
   const lines = files.map(({ path, mode, data, stored }) => {
