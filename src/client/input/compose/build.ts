@@ -21,6 +21,8 @@ const hostNetworkStep = /^[ \t]*RUN[ \t]+(?:--\S+[ \t]+)*--network=["']?host\b/i
 const lineContinuation = /\\[ \t]*\r?\n/g
 /** Errors of podman and buildah if a program that they need for RUN is missing or does not work. */
 const runtimeFailure = /error running container: from .* creating container|slirp4netns|\bpasta\b.*not found/
+/** Errors of Docker's classic builder, the default before Docker 23, for a Dockerfile that needs BuildKit. */
+const needsBuildKit = /requires BuildKit|failed to parse platform : ""/
 const maxQuotedLength = 300
 /** Begins the second name of an imported image, which records its id in the builder. */
 const idPrefix = 'id-'
@@ -131,6 +133,8 @@ async function buildImage(builder: Builder, build: ImageBuild, json: boolean): P
 function buildRemedy({ name }: Builder, { context }: ImageBuild, output: string): string {
   if (runtimeFailure.test(output))
     return `${name} cannot start containers here; install runc and slirp4netns, or the program that its output names`
+  if (needsBuildKit.test(output))
+    return "its Dockerfile needs BuildKit; set DOCKER_BUILDKIT=1, or install Docker's plugin buildx"
   if (/short-name .* did not resolve/.test(output))
     return 'add `unqualified-search-registries = ["docker.io"]` to registries.conf, or write the registry in FROM'
   return `correct its Dockerfile or the files in ${context}, and repeat the command`

@@ -124,6 +124,17 @@ test('a failed build prints its last lines without the values of arguments', asy
   await assert.rejects(build({ args: { TOKEN: 's3cr\0t' } }), /: docker cannot be started [^']*$/)
 })
 
+test("the remedy names BuildKit if Docker's classic builder cannot read the Dockerfile", async (t) => {
+  const { write, build } = await setUp(t, 'docker')
+  for (const failure of [
+    'failed to parse platform : "" is an invalid component of ""',
+    'the --mount option requires BuildKit. Refer to https://docs.docker.com/go/buildkit/'
+  ]) {
+    write('failure', failure)
+    await assert.rejects(build(), { remedy: /set DOCKER_BUILDKIT=1/ })
+  }
+})
+
 test("missing files and the host's network are refused before a build", async (t) => {
   const { folder, build, calls } = await setUp(t, 'podman')
   await assert.rejects(build({ context: join(folder, 'api') }), /the build context \S+\/api is missing/)
