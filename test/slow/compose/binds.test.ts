@@ -135,12 +135,13 @@ for (const account of accounts) {
     await violin(['down', folder])
   })
 
-  test(`a writable single file is the user's file, and a read-only one is renewed: ${account}`, async () => {
+  test(`a single file is the user's file, and the copy of a private one is renewed: ${account}`, async () => {
     const name = `file-${account}`
     const writer = `writer: { ${idle}, user: '1000', volumes: ['./acme.json:/etc/web/acme.json', './site:/site:ro'] }`
     const reader = `reader: { ${idle}, volumes: ['./acme.json:/acme.json:ro'] }`
     const folder = project(account, name, `${writer}, ${reader}`, { 'acme.json': '', site: 'one' })
-    await violin(['up', folder])
+    chmodSync(join(folder, 'site'), 0o600)
+    assert.match((await violin(['up', folder])).stderr, /site is a copy, because not all users can read it/)
     const append = ['sh', '-c', 'printf key >>/etc/web/acme.json']
     await violin(['exec', '--user', 'root', `${name}/writer`, '--', ...append])
     assert.equal(read(folder, 'acme.json'), 'key')

@@ -8,7 +8,9 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { mirroredVolumesOf } from '#core/files/mirrored-volumes.ts'
 import { formerVolumesOf } from '#core/records/format/volume-variable.ts'
 import { boundFoldersOf, isBindFolder } from '#core/spec/binds.ts'
+import { contentAt } from '#core/spec/line-ends.ts'
 import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
+import { maxVolumes } from '#core/spec/words.ts'
 import {
   type BindProblems,
   type BindUse,
@@ -22,7 +24,7 @@ import {
 } from '#importer/formats/compose/binds.ts'
 import { volumeNameFor } from '#importer/formats/compose/mounts.ts'
 import { Placing, type PlacingOptions } from '#importer/formats/compose/placing.ts'
-import { isBelow } from '../../base/user-file.ts'
+import { isBelow, readLocal } from '../../base/user-file.ts'
 import { LocalFolder } from '../../lab-folder/local-folder.ts'
 import type { ConfirmOutside } from '../used-files.ts'
 import type { OpenProject } from './open.ts'
@@ -56,7 +58,7 @@ export class ProjectBinds {
   likely(driverOf: PlacingOptions['driverOf']): BindUse[] {
     const placing = new Placing(this.#open.project, { host: null, driverOf })
     const problems = this.#problemsOf((use) => copyReason(use, placing))
-    const files = this.#fileUses.filter((use) => copyReason(use, placing) === null)
+    const files = this.#fileUses.filter((use) => this.#fileCopyReason(use, placing) === null)
     return [...this.#uses.filter((use) => !problems.has(use)), ...files]
   }
 
@@ -74,7 +76,7 @@ export class ProjectBinds {
     const { problems } = await service.checkBinds({ folders })
     return this.#fileUses.filter((use) => {
       const problem =
-        copyReason(use, placing) ??
+        this.#fileCopyReason(use, placing) ??
         mirrorReason(use, placing, (on) => isHere(situation, on)) ??
         problems[folders.indexOf(use.folder)] ??
         formerFiles(use, name, running, [])
@@ -82,6 +84,11 @@ export class ProjectBinds {
         this.#open.reader.note(use.mount.path, `${this.#localOf(use.source)} is a copy, because ${problem}`)
       return problem === null
     })
+  }
+
+  #fileCopyReason(use: BindUse, placing: Placing): string | null {
+    const isWritten = this.#fileUses.some(({ folder, mount }) => folder === use.folder && mount.isWritable)
+    return copyReason(use, placing) ?? (isWritten ? null : conversionOf(use))
   }
 
   async #chooseFolders(situation: BindSituation): Promise<BindUse[]> {
@@ -216,6 +223,19 @@ export class ProjectBinds {
   #localOf(source: string): string {
     const local = relative(this.#open.used.folder, source)
     return local.startsWith('..') ? local : `./${local}`
+  }
+}
+
+/** Returns why a service may fail with a read-only file itself, but not with its copy; null: it does not. */
+function conversionOf({ service, folder, mount }: BindUse): string | null {
+  if (service.mounts.length > maxVolumes) return `${service.name} has more than ${maxVolumes} mounts`
+  if ((statSync(folder).mode & 0o004) === 0) return 'not all users can read it'
+  try {
+    const { data } = readLocal(folder)
+    return contentAt(mount.target, data).length === data.length ? null : 'it needs Unix line ends'
+  } catch {
+    // A file of this size is no script.
+    return null
   }
 }
 

@@ -35,14 +35,13 @@ export function findFolderUses(project: Project, realPathOf: (source: string) =>
   return uses.filter((use) => use.mount.kind === 'folder' || getsFiles(use))
 }
 
-/** Returns the binds of the single files that a service can write. The others stay copies, which `up` renews after an edit. */
+/** Returns the binds of single files. Secrets and configs stay copies, because they have owners and modes of their own. */
 export function findFileUses(project: Project, realPathOf: (source: string) => string): BindUse[] {
-  const uses = findUses(project, realPathOf, (mount) =>
+  return findUses(project, realPathOf, (mount) =>
     mount.kind === 'file' && mount.permissions === undefined && !ownFiles.has(mount.target)
       ? mount.source
       : undefined
   )
-  return uses.filter(({ folder }) => uses.some((one) => one.folder === folder && one.mount.isWritable))
 }
 
 function findUses(

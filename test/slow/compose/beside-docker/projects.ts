@@ -389,6 +389,17 @@ ${idle}`
       await p.sees('a', 'stat -c %a /etc/conf /tool /run/secrets/key', '664 775 444')
     }
   },
+  'a restart shows the edit of a read-only file': {
+    services: { a: { volumes: ['./conf:/etc/conf:ro'] } },
+    files: { conf: 'first' },
+    needsNamespaces: true,
+    async play(p, folder) {
+      await p.up()
+      writeFileSync(`${folder}/conf`, 'second')
+      await p.restart('a')
+      await p.sees('a', 'cat /etc/conf', 'second')
+    }
+  },
   '`tty:` sets TERM, but not for a command without a terminal': {
     services: { a: { tty: true, ...sh(`echo $$TERM >/log/all; ${idle}`) }, b: {} },
     async play(p) {
