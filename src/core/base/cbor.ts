@@ -148,6 +148,12 @@ export function readBoolean(value: unknown, field: string): boolean {
   return value
 }
 
+/** Reads a field that is either true or absent. */
+export function readFlag(value: unknown, field: string): true {
+  if (value === true) return value
+  throw new MalformedDataError(`${field} is not valid`)
+}
+
 export function readBytes(value: unknown, field: string, min: number, max: number): Uint8Array {
   if (!(value instanceof Uint8Array)) throw new MalformedDataError(`${field} is not bytes`)
   if (value.length < min || value.length > max)

@@ -59,7 +59,8 @@ function topologyLan(spec: Spec, lan: SpecLan, wordOf: (host: HostId) => string)
 }
 
 /** Returns whether the candidates for the vSwitch are the hosts with a port on the vLAN, which no file has to name. */
-export function hasUsualCandidates(spec: Spec, { name, hosts }: SpecLan): boolean {
+export function hasUsualCandidates(spec: Spec, { name, hosts, hasWrittenOrder }: SpecLan): boolean {
+  if (hasWrittenOrder === true) return false
   const usual = usualCandidates(spec, name)
   return usual.size === hosts.length && hosts.every((host) => usual.has(host))
 }

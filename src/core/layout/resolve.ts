@@ -173,6 +173,7 @@ function resolveLans(
   addressed: readonly Addressed[]
 ): SpecLan[] {
   const threads = distributeLans(topology, previous)
+  const networkLan = topology.admit === undefined ? undefined : topology.lans[0]
   return topology.lans.map((lan) =>
     fromFields<SpecLan, LanWords>(
       {
@@ -180,6 +181,7 @@ function resolveLans(
         thread: threads.get(lan.name),
         services: lan.services === undefined ? undefined : settleServices(lan, addressed),
         hosts: placement.lans.get(lan.name)?.hosts ?? [],
+        hasWrittenOrder: lan === networkLan && lan.vswitch.length > 0 ? true : undefined,
         unknown: undefined
       },
       pickWords(lanWords, lan)

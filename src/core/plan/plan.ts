@@ -288,12 +288,12 @@ function lanChange(before: SpecLan | undefined, after: SpecLan, placement: Place
   if (before === undefined) return { ...base, kind: 'add', why }
   if (isDeepEqual(before, after)) return { ...base, kind: 'keep', why: 'unchanged' }
   const fields = changedFields(before, after)
-  const settings = fields.filter((field) => field !== 'hosts')
+  const settings = fields.filter((field) => field !== 'hosts' && field !== 'hasWrittenOrder')
   const reasons: string[] = []
   if (fields.includes('subnet') || fields.includes('ipv6')) reasons.push('its subnet changed')
   else if (settings.length > 0)
     reasons.push(`changed: ${settings.map((field) => keyOf(lanWords, field)).join(', ')}`)
-  if (fields.includes('hosts'))
+  if (fields.includes('hosts') || fields.includes('hasWrittenOrder'))
     reasons.push(after.cable === true ? 'its hosts changed' : `candidates of its vSwitch: ${why}`)
   return { ...base, kind: 'change', values: lanValueChanges(before, after), why: reasons.join('; ') }
 }

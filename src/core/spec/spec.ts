@@ -356,6 +356,11 @@ export interface SpecLan extends LanWords {
   readonly services?: Readonly<Partial<Record<LanService, string>>>
   /** Candidates for its vSwitch, in order. */
   readonly hosts: readonly HostId[]
+  /**
+   * Only in a private network: `hosts` comes from the `vswitch:` of its file. The field needs no new record format, because
+   * release 0.6.0 passes it on, and never reorders the candidates for members that are last choices.
+   */
+  readonly hasWrittenOrder?: true
   readonly unknown?: UnknownFields
 }
 

@@ -1,11 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId, Mac } from '#core/base/ids.ts'
+import { attachedEntity } from '#core/layout/attached-entity.ts'
+import { withEntity } from '#core/layout/doors.ts'
+import { topologyOfSpec } from '#core/layout/editable-topology.ts'
+import { networkLan, networkTopology } from '#core/layout/networks.ts'
 import { vswitchOrder } from '#core/records/vswitch-order.ts'
 import { localPart } from '#core/run/reconcile.ts'
 import { announcements, type HostCapability } from '#core/spec/capabilities.ts'
 import type { Spec } from '#core/spec/spec.ts'
-import { specEntity } from '../topologies.ts'
+import { host, settle, specEntity } from '../topologies.ts'
 
 /** The name of a host describes it: `last` is a last choice, `old` runs 0.6.0, and `pub` has a public IPv4 address. */
 const members = {
@@ -54,4 +58,24 @@ test('a last choice of a large network is no candidate, and keeps trunks only to
   const part = localPart('last' as HostId, { version: 1, hash: '' }, spec, new Map(), macOf, order)
   assert.deepEqual(part?.peers, ['a', 'b', 'c'])
   assert.deepEqual(part.lans[0]?.lastChoices, ['last'])
+})
+
+test('a `vswitch:` that lists every member keeps its order, until the file omits it', () => {
+  const hosts = ['last', 'a', 'b'].map((name) => host(name))
+  const ids = hosts.map(({ id }) => id)
+  const empty = settle(networkTopology('home', '10.0.0.0/24', 'members'), hosts)
+  const joined = hosts.reduce(
+    (spec, { id, name }) =>
+      withEntity(spec, attachedEntity(spec, { name, host: id, by: id, lan: networkLan })),
+    empty
+  )
+  const up = (previous: Spec, vswitch: readonly string[]): Spec => {
+    const topology = topologyOfSpec(previous)
+    return settle({ ...topology, lans: topology.lans.map((lan) => ({ ...lan, vswitch })) }, hosts, previous)
+  }
+  const written = up(joined, ['last', 'a', 'b'])
+  assert.deepEqual(written.lans[0]?.hosts, ids)
+  assert.equal(orderOf(written), undefined)
+  assert.deepEqual(topologyOfSpec(written).lans[0]?.vswitch, ids)
+  assert.deepEqual(vswitchOrder(up(written, []), members)?.hosts, [...ids.slice(1), ids[0]])
 })

@@ -10,6 +10,7 @@ import { specLimits } from '../../spec/limits.ts'
 import {
   MalformedDataError,
   addUnique,
+  readFlag,
   readInteger,
   readList,
   readMap,
@@ -37,11 +38,15 @@ export function specToWire(spec: Spec): unknown {
     ...wordsToWire(lanWords, lan),
     // Format 1 lacks this field.
     ...(lan.thread === undefined ? {} : { thread: lan.thread }),
+    ...(lan.hasWrittenOrder && { hasWrittenOrder: true }),
     ...({
       name: lan.name,
       services: lan.services ?? {},
       hosts: indexesOf(lan.hosts)
-    } satisfies Record<Exclude<keyof SpecLan, keyof LanWords | 'thread' | 'unknown'>, unknown>)
+    } satisfies Record<
+      Exclude<keyof SpecLan, keyof LanWords | 'thread' | 'hasWrittenOrder' | 'unknown'>,
+      unknown
+    >)
   }))
   const entities = spec.entities.map((entity) => entityToWire(entity, indexesOf))
   const offers = (spec.offers ?? []).map(({ lan, to }) => ({ lan, to: indexesOf([to]) }))
@@ -96,13 +101,17 @@ export function specFromWire(value: unknown): Spec {
 
 function lanFromWire(value: unknown, hosts: readonly HostId[]): SpecLan {
   const required = ['name', 'services', 'hosts'] as const
-  const { values, fields: wire, unknown } = readMapWithWords(value, 'lan', lanWords, required, ['thread'])
+  const optional = ['thread', 'hasWrittenOrder'] as const
+  const { values, fields: wire, unknown } = readMapWithWords(value, 'lan', lanWords, required, optional)
   return fromFields<SpecLan, LanWords>(
     {
       name: readName(wire.name, 'name of a lan'),
       thread: readOptional(wire.thread ?? null, (value) => readInteger(value, 'thread', 1, maxThreads - 1)),
       services: servicesFromWire(wire.services),
       hosts: readHostIndexes(wire.hosts, hosts, 0, specLimits.hosts),
+      hasWrittenOrder: readOptional(wire.hasWrittenOrder ?? null, (value) =>
+        readFlag(value, 'hasWrittenOrder')
+      ),
       unknown
     },
     values

@@ -2,6 +2,7 @@
 import {
   MalformedDataError,
   readExtensibleMap,
+  readFlag,
   readInteger,
   readList,
   readMap,
@@ -96,8 +97,7 @@ function valueFromWire(type: WordType, value: unknown, field: string): unknown {
         throw new MalformedDataError(`${field} has an invalid name`)
       })
     case 'flag':
-      if (value === true) return value
-      throw new MalformedDataError(`${field} is not valid`)
+      return readFlag(value, field)
     case 'text':
       if (type.isValid(readText(value, field, type.maxLength ?? specLimits.path))) return value
       throw new MalformedDataError(`${field} is not valid`)

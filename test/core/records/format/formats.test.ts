@@ -115,6 +115,13 @@ test('several forwarding threads are in the record', () => {
   assert.deepEqual([record.body.spec?.threads, record.body.spec?.lans[0]?.thread], [4, 3])
 })
 
+test('the record of a private network says that its file has `vswitch:`', () => {
+  const spec = { ...specOn([self]), admit: 'members' as const }
+  const lans = spec.lans.map((lan) => ({ ...lan, hasWrittenOrder: true as const }))
+  const record = violinRecord(owner, foundingOf(owner.owner.publicKey), { ...spec, lans })
+  assert.deepEqual(record.body.spec?.lans, lans)
+})
+
 test('the cost of a vLAN is in the record', () => {
   const spec = specOn([self])
   const costly = { ...spec, lans: spec.lans.map((lan) => ({ ...lan, cost: 65_535 })) }
