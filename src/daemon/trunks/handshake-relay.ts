@@ -74,7 +74,11 @@ export class HandshakeRelay {
         })
       }
     }
-    throw new ViolinError('nobody-reachable', `no relay reaches ${peer}`, 'it is retried automatically')
+    throw new ViolinError(
+      'nobody-reachable',
+      `no relay reaches ${mesh.nameOf(peer)}`,
+      'it is retried automatically'
+    )
   }
 
   async #exchangeThrough(
@@ -97,7 +101,7 @@ export class HandshakeRelay {
         return [request, answer]
       throw new ViolinError(
         'refused',
-        `${relay} relayed an answer that ${peer} did not sign`,
+        `${mesh.nameOf(relay)} relayed an answer that ${mesh.nameOf(peer)} did not sign`,
         'it is retried automatically'
       )
     }
@@ -105,17 +109,21 @@ export class HandshakeRelay {
     if (nonce === null)
       throw new ViolinError(
         'refused',
-        `${relay} relayed an old answer of ${peer}`,
+        `${mesh.nameOf(relay)} relayed an old answer of ${mesh.nameOf(peer)}`,
         'it is retried automatically'
       )
     const [request, answer] = await send(half, proofOf(nonce, relay))
     if (answer.answers === receiptOf(request)) return answer.half
-    throw new ViolinError('refused', `${peer} answered another request`, 'it is retried automatically')
+    throw new ViolinError(
+      'refused',
+      `${mesh.nameOf(peer)} answered another request`,
+      'it is retried automatically'
+    )
   }
 
   /** Relays a request between two members that both may have trunks with this host. A request is relayed only once. */
   async #forward(request: RelayedKeyShare, from: HostId, signal: AbortSignal): Promise<RelayedKeyShare> {
-    const { mesh, coHosts, isPermitted, connectInTrunk } = this.#options
+    const { self, mesh, coHosts, isPermitted, connectInTrunk } = this.#options
     const { violin, to } = request
     const hosts = coHosts(violin)
     const mayRelay = isPermitted() && request.from === from && hosts.has(from) && hosts.has(to)
@@ -123,7 +131,7 @@ export class HandshakeRelay {
     if (!mayRelay || !mesh.isMember(to))
       throw new ViolinError(
         'refused',
-        `this host cannot relay from ${from} to ${to}`,
+        `${mesh.nameOf(self)} cannot relay from ${mesh.nameOf(from)} to ${mesh.nameOf(to)}`,
         'it is retried automatically'
       )
     return protocol.ask(mesh, to, request, signal)
@@ -136,7 +144,7 @@ export class HandshakeRelay {
     if (mesh.isMember(from) || !coHosts(violin).has(relay) || !isSignedByAuthor(request))
       throw new ViolinError(
         'refused',
-        `${from} is directly connected, or its signature is invalid`,
+        `${mesh.nameOf(from)} is directly connected, or its signature is invalid`,
         'it is retried automatically'
       )
     const reply = (half: KeyShare | null, answers: string): RelayedKeyShare =>

@@ -222,7 +222,7 @@ export class TrunkAgreement {
     if (half === null)
       throw new ViolinError(
         'refused',
-        `${peer} did not answer the trunk key agreement`,
+        `${this.#options.mesh.nameOf(peer)} did not answer the trunk key agreement`,
         'it is retried automatically'
       )
     this.#paths.joined(violin, peer, ownHalf, half)

@@ -115,7 +115,7 @@ export class RelayedConnections {
     const { membership } = this.#options
     if (membership.isMember(peer)) return
     const stream = signal.aborted ? null : this.openInTrunk(peer)
-    if (stream === null) throw new Error(`no trunk leads to ${peer}`)
+    if (stream === null) throw new Error('no trunk leads to the peer')
     await membership.verify((await this.#upgradeInTrunk(stream, peer, 'outbound', signal)) as Connection)
   }
 
@@ -154,7 +154,7 @@ export class RelayedConnections {
         log('not relayed', { peer, relay: hostIdOfPeer(relay.remotePeer), reason: asError(error).message })
       }
     }
-    throw new Error(`no connected member relays to ${peer}`)
+    throw new Error('no connected member relays to the peer')
   }
 
   /** Accepts a connection from another member that `relay` forwards. */

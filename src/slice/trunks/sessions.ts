@@ -104,7 +104,7 @@ export class TrunkSessions {
     if (!this.#accepts(peer))
       throw new ViolinError(
         'refused',
-        `this host has no trunk to ${peer}`,
+        'the two hosts share no trunk of this VIOLIN',
         'wait until both hosts have the same version of the VIOLIN'
       )
     const localHalf = createKeyShare([], answers)
@@ -120,7 +120,7 @@ export class TrunkSessions {
   completeSession(peer: HostId, ownIndex: number, half: KeyShare, authForMs: number): TrunkSessionParams {
     const pending = this.#pending.get(ownIndex)
     if (pending?.peer !== peer || !this.#accepts(peer))
-      throw new ViolinError('refused', `the key agreement with ${peer} has expired`, 'request a new session')
+      throw new ViolinError('refused', 'the key agreement has expired', 'request a new session')
     const { violin, self, keyOf } = this.#options
     const session = deriveTrunkSession({
       violin,

@@ -44,13 +44,16 @@ class Host implements Disposable {
   /** Messages that this host relayed, with their receivers. */
   readonly relayed: { readonly to: Host; readonly message: RelayedKeyShare }[] = []
   readonly serves = new Map<string, Parameters<Mesh['serve']>[2]>()
+  /** The reasons of its failed agreements. */
+  readonly failures: string[] = []
   relays = true
   /** The others have the host's record. */
   hasRecord = true
   #agreement: TrunkAgreement | null = null
 
   start(all: readonly Host[]): void {
-    const mesh: Pick<Mesh, 'isMember' | 'request' | 'serve' | 'on' | 'members' | 'useTrunks'> = {
+    const mesh: Pick<Mesh, 'isMember' | 'request' | 'serve' | 'on' | 'members' | 'useTrunks' | 'nameOf'> = {
+      nameOf: (peer) => `host${all.findIndex(({ id }) => id === peer)}`,
       useTrunks: () => undefined,
       isMember: (peer) => [...this.near].some(({ id }) => id === peer),
       members: () => [...this.near].map(({ id }) => id),
@@ -104,7 +107,7 @@ class Host implements Disposable {
       // These hosts have no daemons that forward datagrams.
       relay: {} as DatagramRelay,
       relays: () => this.relays,
-      log: silentLog
+      log: { ...silentLog, debug: (_, fields) => void this.failures.push(String(fields?.['reason'])) }
     })
   }
 
@@ -350,4 +353,39 @@ test('the hourly renewal asks relays only for the trunks that a host has', async
   await until(() => offers.joined.length === 1)
   await passHour()
   await until(() => offers.joined.length > 1)
+})
+
+test('the errors of an agreement name hosts', async () => {
+  using stack = new DisposableStack()
+  const { offers, asks, relay } = apart(stack)
+  const nonce = 'cd'.repeat(32)
+  const attempt = async (): Promise<void> => {
+    offers.want(asks)
+    await rest()
+  }
+  relay.relays = false
+  await attempt()
+  relay.relays = true
+  relay.change = (message) => ({ ...message, answers: nonce })
+  await attempt()
+  const content = { violin, from: asks.id, to: offers.id, half: null }
+  for (const [answers, { signer }] of [
+    [null, relay],
+    [null, asks],
+    [nonce, asks]
+  ] as const) {
+    relay.handle = async () => encodeJson(signHalf({ ...content, answers }, signer))
+    await attempt()
+  }
+  assert.deepEqual(
+    [...new Set(offers.failures.map((reason) => reason.replaceAll(/host[12]/g, 'HOST')))],
+    [
+      'host0 cannot relay from HOST to HOST',
+      'no relay reaches HOST',
+      'HOST is directly connected, or its signature is invalid',
+      'host0 relayed an answer that HOST did not sign',
+      'host0 relayed an old answer of HOST',
+      'HOST answered another request'
+    ]
+  )
 })
