@@ -3,14 +3,7 @@
  */
 import type { ElectionMessage } from '#core/election/message.ts'
 import type { MacOwners, SupersededPort } from '#core/election/ports.ts'
-import type {
-  AwakePeers,
-  Deadline,
-  ElectionEffect,
-  ElectionInput,
-  ForwardingRole,
-  Tags
-} from '#core/election/types.ts'
+import type { AwakePeers, Deadline, ElectionEffect, ElectionInput, Tags } from '#core/election/types.ts'
 import { BusyReports } from '#core/election/busy-reports.ts'
 import { TrunkRest } from '#core/election/trunk-rest.ts'
 import type { HostKey, Instant, LanKey, Mac } from '#core/base/ids.ts'
@@ -18,14 +11,14 @@ import { unreachable } from '#core/base/ids.ts'
 import { type ControlItem, controlType } from '#frame/trunk/control.ts'
 import { parseMac } from '#frame/ethernet.ts'
 import { DropCounters } from '#frame/drops.ts'
-import { Fabric, type TrunkTag } from '#frame/fabric.ts'
-import { groupBySite, type Site } from '#core/layout/replication.ts'
+import { Fabric } from '#frame/fabric.ts'
 import type { Command, LanDrops, LanReport, MemberPort } from '../base/contract.ts'
 import { decodeMemberMessage, type Group } from '#core/members/message.ts'
 import { decodeShortcutMessage } from '#core/shortcuts/message.ts'
 import type { Shortcuts } from '#core/shortcuts/shortcuts.ts'
 import { LanFilter } from './lan-filter.ts'
 import { LanMembers } from './lan-members.ts'
+import { LanRole } from './lan-role.ts'
 import { LanWire, type SetPathDelays } from './lan-wire.ts'
 import { SenderTags } from './sender-tags.ts'
 import { createShortcuts } from './shortcuts.ts'
@@ -56,6 +49,7 @@ export interface ElectionFactory {
 export interface Lan {
   readonly key: LanKey
   readonly fabric: Fabric
+  readonly role: LanRole
   readonly drops: DropCounters
   /** Null: it has no access rules. */
   filter: LanFilter | null
@@ -70,24 +64,13 @@ export interface Lan {
   /** Candidates and members. */
   hosts: ReadonlySet<HostKey>
   eligible: ReadonlySet<HostKey>
-  /** The eligible hosts to which all hosts have trunks. */
-  candidates: ReadonlySet<HostKey>
   owners: MacOwners
-  /** The hosts to which this host sends frames as the vSwitch, and its tags for them. */
-  downlinks: ReadonlyMap<HostKey, number>
-  /** Their distant sites, and the links to each of them. */
-  groups: readonly Site[]
-  sites: readonly (readonly SiteLink[])[]
   report: LanReport
-  /** MACs announced by each host. The fabric needs them if this host becomes the vSwitch. */
-  readonly fdb: Map<HostKey, readonly { readonly high: number; readonly low: number }[]>
   /** Open ports and the claims under which their machines run. */
   readonly ports: Map<Mac, number>
   usesFec: boolean
   /** The forwarding threads that send its frames, this one first; empty: only this one. */
   threads: readonly number[]
-  /** Whether this host is the vSwitch, not an edge. */
-  switches: boolean
   /** Null: the vLAN never rests. */
   busyReports: BusyReports | null
   /** The earliest deadline of its election, its shortcuts and its groups. */
@@ -333,6 +316,11 @@ export class Lans {
     }
   }
 
+  /** Hosts moved to another site, or out of reach of their neighbours. */
+  neighboursChanged(): void {
+    for (const lan of this.#byKey.values()) lan.role.updateSites()
+  }
+
   delayChanged(trunk: Trunk): void {
     for (const { fabric, wire } of this.#byKey.values())
       if (fabric.farEnd?.trunk === trunk.index) wire?.updateDelays()
@@ -456,6 +444,7 @@ export class Lans {
     const lan: Lan = {
       key,
       fabric,
+      role: new LanRole(fabric, this.#trunks),
       shortcuts: createShortcuts(this.#self, key, fabric.shortcuts, this.#trunks),
       privateNetwork: null,
       drops,
@@ -465,17 +454,11 @@ export class Lans {
       wire,
       hosts: new Set(),
       eligible: new Set(),
-      candidates: new Set(),
       owners: null,
-      downlinks: new Map(),
-      groups: [],
-      sites: [],
       usesFec: false,
       threads: [],
       report: { lan: key, active: null, standby: null, term: 0, role: 'edge' },
-      fdb: new Map(),
       ports: new Map(),
-      switches: false,
       busyReports: null,
       dueAt: Infinity
     }
@@ -517,18 +500,17 @@ export class Lans {
         this.#trunks.toPeer(effect.from).tags.retire(effect.tag, lan.key)
         return
       case 'role':
-        this.#setRole(lan, effect.role)
+        lan.role.set(effect.role, this.now)
         return
       case 'fdb':
-        this.#preload(lan, effect.peer, effect.macs)
+        lan.role.setRemoteMacs(effect.peer, effect.macs, this.now)
         lan.shortcuts.setOwned(effect.peer, effect.macs, this.now)
         return
       case 'superseded':
         this.#events.superseded(lan.key, effect)
         return
       case 'candidates':
-        lan.candidates = new Set(effect.candidates)
-        if (lan.switches) this.#updateSites(lan)
+        lan.role.setCandidates(effect.candidates)
         this.#events.needsTrunks(lan.key, effect.peers)
         return
       case 'view':
@@ -541,78 +523,4 @@ export class Lans {
         unreachable(effect)
     }
   }
-
-  #setRole(lan: Lan, role: ForwardingRole): void {
-    const { fabric } = lan
-    switch (role.kind) {
-      case 'edge':
-        fabric.setEdge(role.uplink === null ? null : this.#trunkTag(role.uplink.peer, role.uplink.tag))
-        lan.switches = false
-        lan.downlinks = new Map()
-        lan.sites = lan.groups = []
-        return
-      case 'active':
-        fabric.setActive(this.#trunkTags(role.downlinks))
-        break
-      case 'handover':
-        fabric.setHandover(this.#trunkTags(role.downlinks), this.#trunkTag(role.uplink.peer, role.uplink.tag))
-        break
-      default:
-        unreachable(role)
-    }
-    lan.downlinks = role.downlinks
-    this.#updateSites(lan)
-    const began = !lan.switches
-    lan.switches = true
-    if (!began) return
-    for (const [peer, macs] of lan.fdb) fabric.setRemoteMacs(this.#trunks.toPeer(peer).index, macs, this.now)
-  }
-
-  /** Hosts moved to another site, or out of reach of their neighbours. */
-  neighboursChanged(): void {
-    for (const lan of this.#byKey.values()) if (lan.switches) this.#updateSites(lan)
-  }
-
-  #updateSites(lan: Lan): void {
-    const { downlinks, candidates } = lan
-    lan.groups = groupBySite(
-      {
-        hosts: [...downlinks.keys()],
-        candidates,
-        ownNeighbours: this.#trunks.neighbours,
-        neighboursOf: (host) => this.#trunks.toPeer(host).neighbours
-      },
-      lan.groups
-    )
-    lan.sites = lan.groups.map(({ hosts, replicators }) =>
-      hosts.map((host) => ({
-        trunk: this.#trunks.toPeer(host),
-        tag: downlinks.get(host) as number,
-        isReplicator: replicators.includes(host)
-      }))
-    )
-    lan.fabric.setDistant(new Set(lan.sites.flat().map(({ trunk }) => trunk.index)))
-  }
-
-  #preload(lan: Lan, peer: HostKey, macs: readonly Mac[]): void {
-    const parsed = macs.map((mac) => parseMac(mac)).filter((mac) => mac !== null)
-    lan.fdb.set(peer, parsed)
-    if (lan.switches) lan.fabric.setRemoteMacs(this.#trunks.toPeer(peer).index, parsed, this.now)
-  }
-
-  #trunkTags(downlinks: ReadonlyMap<HostKey, number>): TrunkTag[] {
-    return Array.from(downlinks, ([peer, tag]) => this.#trunkTag(peer, tag))
-  }
-
-  #trunkTag(peer: HostKey, tag: number): TrunkTag {
-    return { trunk: this.#trunks.toPeer(peer).index, tag }
-  }
-}
-
-/** A host of a distant site, and the vSwitch's tag for it. */
-export interface SiteLink {
-  readonly trunk: Trunk
-  readonly tag: number
-  /** Whether it may send frames on to all others of the site. */
-  readonly isReplicator: boolean
 }

@@ -7,7 +7,8 @@ import { silenceTimeoutMs } from '#core/election/settings.ts'
 import { dropReason } from '#frame/drops.ts'
 import { isGroup, macHigh, maxFrameBytes } from '#frame/ethernet.ts'
 import { hasOffload, offloadHeaderBytes } from '#frame/offload.ts'
-import type { Lan, SiteLink } from './lans.ts'
+import type { SiteLink } from './lan-role.ts'
+import type { Lan } from './lans.ts'
 import {
   type ReplicatedFrame,
   readReplicatedFrame,
@@ -29,7 +30,7 @@ export class Replication {
 
   /** Sends the frame at `at` to the distant sites of a vLAN. `source` is numbered as in the fabric. */
   send(lan: Lan, at: number, length: number, source: number): void {
-    for (const site of lan.sites) {
+    for (const site of lan.role.sites) {
       const links = site.filter(({ trunk }) => ~trunk.index !== source && lan.fabric.floodsTo(trunk.index))
       const replicator = links.find(({ trunk, isReplicator }) => isReplicator && this.#answers(trunk))
       const others = links.filter((link) => link !== replicator)

@@ -41,7 +41,7 @@ class Site implements Disposable {
     this.#lan = {
       hosts: new Set(all.map(({ key }) => key)),
       eligible,
-      sites: [links],
+      role: { sites: [links] },
       fabric: new Fabric(new DropCounters())
     } as unknown as Lan
     for (const node of all) this.#receive(node)
