@@ -201,7 +201,7 @@ export class Entities {
     // Each router compares the graph, which is quick while it is the same object.
     if (!isDeepEqual(this.#routeGraph, routeGraph)) this.#routeGraph = routeGraph
     this.#version = version
-    this.#ports.paths = paths
+    this.#ports.setPaths(paths, names.length)
     const desired = new Map(
       entities.flatMap((entity) => {
         // With `fileSets`, this host lacks its new files. It stays as it is, and never starts without them.

@@ -1,4 +1,5 @@
 /** Connects the vNICs of machines to the ports of the forwarder. */
+import { reconnectedNics } from '#core/faults/reconnections.ts'
 import type { Senders } from '#core/faults/tables.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { parseIpv4 } from '#core/ip/ipv4.ts'
@@ -23,6 +24,8 @@ import { seedFor } from '#frame/links/random.ts'
 
 /** An announcement can be lost, as before a new slice has found the vSwitch. */
 const announcementDelaysMs = [0, 1_000, 3_000]
+/** The host of a neighbour can end a partition a little later than this one. */
+const reconnectionDelaysMs = [0, 50, 250]
 
 export interface PortOptions {
   readonly macOf: (entity: string, nic: string) => Mac
@@ -44,14 +47,15 @@ export interface PortOptions {
 export class EntityPorts {
   /** Whether the machine of each port is connected. */
   readonly isUp: Map<number, boolean> = new Map()
-  /** As in {@link SliceSpec}. A change applies at the next call of {@link setLinks}. */
-  paths: NonNullable<SliceSpec['paths']> = {}
   readonly addresses: AddressChanges = new AddressChanges()
   readonly #options: PortOptions
   readonly #hold: Hold
   readonly #veths = new Map<number, VethSource>()
   /** The ports with offloads, and whether the forwarder knows of a raw reader at each; null: it has no answer. */
   readonly #offloaded = new Map<number, { readonly entry: EntityEntry; hasReader: boolean | null }>()
+  #paths: NonNullable<SliceSpec['paths']> = {}
+  /** The vNICs whose partition has just ended, and which have not announced their addresses yet. */
+  #reconnected = new Set<string>()
 
   constructor(options: PortOptions, hold: Hold) {
     this.#options = options
@@ -130,6 +134,12 @@ export class EntityPorts {
     for (const port of ports.values()) this.#removePort(port)
   }
 
+  /** Takes the paths of a {@link SliceSpec} with this number of addresses. They apply at the next call of {@link setLinks}. */
+  setPaths(paths: NonNullable<SliceSpec['paths']>, addresses: number): void {
+    this.#reconnected = reconnectedNics(this.#paths, paths, addresses)
+    this.#paths = paths
+  }
+
   /** Applies the link settings of all vNICs. */
   setLinks(entry: EntityEntry): void {
     for (const { name } of entry.desired?.nics ?? []) {
@@ -144,7 +154,7 @@ export class EntityPorts {
     const own = entry.run?.hasFailedScript === true ? { ...link, down: true as const } : link
     const name = `${entry.name}:${nic}`
     const impairment = toPortImpairment(this.#hold.linkOf(entry, own), name)
-    const paths = this.paths[name]
+    const paths = this.#paths[name]
     if (paths === undefined) return impairment
     // Otherwise all receivers of a rule would lose the same packets.
     const withOwnSeeds = (senders: readonly Senders[]): Senders[] =>
@@ -173,10 +183,13 @@ export class EntityPorts {
   #announce({ spec, ports }: MachineRun): void {
     for (const nic of spec.nics) {
       const port = ports.get(nic.name)
+      if (port === undefined) continue
+      const isReconnected = this.#reconnected.delete(`${spec.name}:${nic.name}`)
       for (const ip of nic.ips.map(withoutPrefixLength)) {
-        if (port === undefined || !this.addresses.takeAnnouncement(spec.name, ip)) continue
+        const hasMoved = this.addresses.takeAnnouncement(spec.name, ip)
+        if (!hasMoved && !isReconnected) continue
         const frame = announcementOf(this.#options.macOf(spec.name, nic.name), ip, spec.kind === 'router')
-        for (const ms of announcementDelaysMs)
+        for (const ms of hasMoved ? announcementDelaysMs : reconnectionDelaysMs)
           setTimeout(() => this.#options.sendFromPort(port, frame), ms).unref()
       }
     }

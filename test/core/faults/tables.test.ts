@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Mac } from '#core/base/ids.ts'
 import { assertRulesSurvive, withFault, withFormerFaults } from '#core/faults/edits.ts'
+import { maxAnnouncedAddresses, reconnectedNics } from '#core/faults/reconnections.ts'
 import { pathTables } from '#core/faults/tables.ts'
 import { addNic } from '#core/layout/nics.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
@@ -142,4 +143,19 @@ test("an operator's faults count, but not its `delays:`", () => {
   const operator = { spec, ...withChange(owners, spec, { host: id('op'), count: 1 }) }
   const { faults, delays } = mergeLinks(owners, operator, id('op')).spec
   assert.deepEqual([faults, delays], [spec.faults, undefined])
+})
+
+test('only the vNICs that regain ARP with a neighbour announce their addresses', () => {
+  const spec = specOf(
+    'lans: { l: { subnet: 10.0.0.0/24 } }\nhosts: { a: { lan: l }, b: { lan: l }, c: { lan: l } }'
+  )
+  const tablesOf = (one: Spec) => pathTables(one, (entity) => entity as Mac).tables
+  const reconnected = (before: Spec, after: Spec, addresses = 3) =>
+    [...reconnectedNics(tablesOf(before), tablesOf(after), addresses)].toSorted()
+  const isolated = cut(spec, 'a', 'b,c')
+  assert.deepEqual(reconnected(isolated, spec), ['a:eth0', 'b:eth0', 'c:eth0'])
+  assert.deepEqual(reconnected(isolated, cut(spec, 'a', 'b')), ['a:eth0', 'c:eth0'])
+  assert.deepEqual(reconnected(cut(spec, 'a', 'b'), isolated), [])
+  assert.deepEqual(reconnected(withFault(spec, { from: ['a'], to: ['b'], oneWay: true }), spec), [])
+  assert.deepEqual(reconnected(isolated, spec, maxAnnouncedAddresses + 1), [])
 })

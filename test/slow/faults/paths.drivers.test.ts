@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { vmDriver } from '../../support/drivers.ts'
-import { apply, clientOf, exec, inside, sharedMesh } from '../../support/world.ts'
+import { apply, clientOf, exec, inside, sharedMesh, until } from '../../support/world.ts'
 
 const home = (await sharedMesh()).host('p1')
 const net = clientOf(home).violin('net')
@@ -63,4 +63,21 @@ test(`${vmDriver}: partitions and delays hold in the stated directions until \`h
   await assertDelays(2)
   await net.heal()
   await assertDelays(0)
+})
+
+test(`${vmDriver}: \`heal\` answers the ARP requests that a partition has dropped`, async () => {
+  await apply(home, topology)
+  await net.partition('vm', peers)
+  const neighboursOf = (name: string): Promise<string> => inside(home, `net/${name}`, 'ip', '-4', 'neigh')
+  // The only request for each address is dropped, and its entry stays incomplete for ten minutes.
+  const waitLong = 'cd /proc/sys/net/ipv4/neigh/eth0; echo 600000 >retrans_time_ms; ip neigh flush all'
+  await inside(home, 'net/vm', 'sh', '-ec', waitLong)
+  for (const peer of peers) await exec(home, 'net/vm', 'ping', '-c', '1', '-W', '1', peer)
+  assert.equal((await neighboursOf('vm')).match(/INCOMPLETE/g)?.length, peers.length)
+  await net.heal()
+  await until(
+    'the MACs of both neighbours',
+    () => neighboursOf('vm'),
+    (rows) => rows.match(/lladdr/g)?.length === peers.length
+  )
 })
