@@ -6,6 +6,7 @@ import { after, test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
 import { quote } from '#core/base/shell.ts'
 import type { LabHost } from '#test-mesh/host.ts'
+import { dockerArchive, layerOf } from '../../images/saved-image.ts'
 import { emptyHosts, wipe } from '../../support/joining.ts'
 import { clientOf, inside, refused, succeeded, until } from '../../support/world.ts'
 
@@ -19,6 +20,7 @@ lans: { lan: { subnet: 10.0.0.0/24 } }
 hosts:
   db: { lan: lan, volumes: { /data: rows } }
   web: { lan: lan, keep: true }
+  app: { lan: lan, image: app }
 `
 const up = async () => succeeded(await laptop.runViolin(['up', '-', '--local'], { input: shop }))
 const invite = async (): Promise<string> =>
@@ -50,6 +52,8 @@ test('`network create` asks a host whose mesh has no other member whether to len
 
 test('a mesh stays while it has a VIOLIN or an open invite, and if the join fails', async () => {
   await startAlone(laptop, 'laptop')
+  const input = await dockerArchive({ layers: [await layerOf([['motto', 'imported']])] })
+  succeeded(await laptop.runViolin(['image', 'import', '-', '--as', 'app'], { input }))
   await up()
   await inside(laptop, 'shop/db', 'sh', '-c', 'echo order >/data/row')
   await inside(laptop, 'shop/web', 'sh', '-c', 'echo page >/root/index')
@@ -79,6 +83,7 @@ test('a join replaces an unused mesh, keeps its volumes, trash and images, and d
   assert.deepEqual(await laptop.json('image', 'list'), images)
   await up()
   assert.equal(await inside(laptop, 'shop/db', 'cat', '/data/row'), 'order')
+  assert.equal(await inside(laptop, 'shop/app', 'cat', '/motto'), 'imported')
   const { items } = await clientOf(laptop).api.trash({})
   const root = items.find(({ name }) => name === 'web') ?? assert.fail(JSON.stringify(items))
   await laptop.violin('trash', 'restore', root.id)
