@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { type LabHost, violinProgram } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { emptyHosts } from '../../support/joining.ts'
-import { nearMs, refused, until } from '../../support/world.ts'
+import { apply, nearMs, refused, until } from '../../support/world.ts'
 import { unpackRelease, upgrade } from './release.ts'
 
 const reachesOwner = (host: LabHost): Promise<unknown> =>
@@ -34,6 +34,19 @@ test('a member leaves and joins a private network of the previous release after 
   h1.program = h2.program = release.program
   await createHome(h1, h2)
   await upgrade(h2)
+  await reachesOwner(h2)
+  await h2.violin('network', 'leave', 'home')
+  await h2.violin('network', 'join', 'home')
+  await reachesOwner(h2)
+})
+
+test('a member of the previous release leaves and joins a network whose file has `vswitch:`', async () => {
+  using release = unpackRelease()
+  await using lab = await emptyHosts(2)
+  const [h1, h2] = lab.hosts as [LabHost, LabHost]
+  h2.program = release.program
+  await createHome(h1, h2)
+  await apply(h1, 'name: home\nadmit: members\nlans: { lan: { subnet: 10.84.3.0/24, vswitch: [h2, h1] } }')
   await reachesOwner(h2)
   await h2.violin('network', 'leave', 'home')
   await h2.violin('network', 'join', 'home')
