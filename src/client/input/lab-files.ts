@@ -31,7 +31,7 @@ interface Listing {
 export interface BoundPaths {
   /** A mount or a mirror brings their files. Such a folder can have any size, so only a sample of its files is listed. */
   readonly sampled: readonly string[]
-  /** A mirror brings their links, which are not listed. */
+  /** A mirror brings their links. Only a link to a file of the same folder is listed, because it may be a script. */
   readonly mirrored: readonly string[]
 }
 
@@ -129,8 +129,8 @@ export function readInLab(path: string, root: string, maxBytes: number): LocalFi
 function list(root: string, real: string, bound: BoundPaths): Listing {
   const closed = new Set(bound.sampled)
   const mirrored = new Set(bound.mirrored)
-  const isInMirror = (path: string): boolean =>
-    !mirrored.has(path) && parentFolders(path).some((above) => mirrored.has(above))
+  const mirrorOf = (path: string): string | undefined =>
+    mirrored.has(path) ? undefined : parentFolders(path).find((above) => mirrored.has(above))
   const listing: Listing = { files: [], folders: [], skipped: [] }
   let entries = 0
   const walk = (folder: TreeFolder, above: string, depth: number): void => {
@@ -142,9 +142,12 @@ function list(root: string, real: string, bound: BoundPaths): Listing {
           `${root} has more than ${maxLabEntries} files, or folders ${maxDepth} deep`,
           'import a folder that contains only the lab'
         )
-      if (isLink(folder.pathOf(name)) && isInMirror(path)) continue
       const why = rejectionReason(folder.pathOf(name), real)
-      if (why !== null) listing.skipped.push({ path, why })
+      const mirror = isLink(folder.pathOf(name)) ? mirrorOf(path) : undefined
+      if (why !== null) {
+        if (mirror === undefined) listing.skipped.push({ path, why })
+      } else if (mirror !== undefined && leadsOutOf(real, mirror, path))
+        listing.skipped.push({ path, why: `it stays a link, and leads out of ${mirror}` })
       else if (lstatSync(folder.pathOf(name)).isDirectory()) {
         listing.folders.push(path)
         using below = folder.child(name)
@@ -182,7 +185,7 @@ function readSample(real: string, top: string): Map<string, LocalFile> {
         using folder = openBelow(real, path)
         const names = namesIn(folder, path).slice(0, maxSampleEntries - paths.length)
         paths.push(...names.map((name) => `${path}/${name}`))
-      } else if (kind === 'file' && !isLink(join(real, path))) {
+      } else if (kind === 'file' && !leadsOutOf(real, top, path)) {
         const file = readInLab(join(real, path), real, Math.min(maxScriptBytes, maxSampleBytes - bytes))
         bytes += file.data.length
         files.set(path, file)
@@ -203,7 +206,12 @@ function kindOf(real: string, path: string): 'file' | 'folder' | null {
   })
 }
 
-function isLink(path: Buffer | string): boolean {
+/** A machine can make such a link, and must not get the content of its target. */
+function leadsOutOf(real: string, folder: string, path: string): boolean {
+  return !isBelow(realpathSync.native(join(real, path)), join(real, folder))
+}
+
+function isLink(path: Buffer): boolean {
   return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true
 }
 

@@ -50,7 +50,7 @@ export function versionOf({ data, mode }: Pick<Content, 'data' | 'mode'>): strin
 
 /** Returns the permissions without set-ID bits, and with those that the mirror needs itself. */
 export function carriedMode(mode: number): number {
-  return (mode & 0o777) | (isFolderMode(mode) ? 0o700 : 0o400)
+  return isFolderMode(mode) ? (mode & 0o1777) | 0o700 : (mode & 0o777) | 0o400
 }
 
 export function isFolderMode(mode: number): boolean {

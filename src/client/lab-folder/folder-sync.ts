@@ -345,8 +345,8 @@ export class FolderSync {
     const known = this.#knownOf(copy, 'ours')
     if (volume === undefined)
       return this.#locals.getOrInsertComputed(
-        JSON.stringify([source, bind?.path]),
-        () => new LocalFolder(this.#lab, source, { inside: bind?.path, known })
+        JSON.stringify([source, bind?.path, bind?.isReadOnly]),
+        () => new LocalFolder(this.#lab, source, { inside: bind?.path, isReadOnly: bind?.isReadOnly, known })
       )
     const hidden = bind?.others ?? []
     return this.#locals.getOrInsertComputed(JSON.stringify({ source, hidden }), () => {

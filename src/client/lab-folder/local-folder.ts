@@ -57,8 +57,10 @@ import { KnownVersions } from './known-versions.ts'
 import { deletionSuffix, rejectedFolder } from './rejected-edits.ts'
 
 export interface LocalOptions {
-  /** Its path in a lab's node. Files are read with the line ends and modes that they get there. */
+  /** Its path in a lab's node. Files are read with the line ends that they get there. */
   readonly inside?: string | undefined
+  /** Entries are also read with the modes that they get in the node, because no mode comes back from there. */
+  readonly isReadOnly?: boolean | undefined
   /** The paths that the mirror of a volume omits. Absent: it is a folder of a lab, which keeps more replaced versions. */
   readonly hidden?: readonly string[] | undefined
   readonly known?: KnownVersions
@@ -86,6 +88,7 @@ export class LocalFolder {
   readonly #source: string
   readonly #inside: string | undefined
   readonly #owner: Pick<Stats, 'uid' | 'gid'>
+  readonly #isReadOnly: boolean
   readonly #isVolume: boolean
   readonly #hidden: readonly string[]
   readonly #known: KnownVersions
@@ -101,9 +104,10 @@ export class LocalFolder {
   constructor(
     lab: string,
     source: string,
-    { inside, hidden, known = new KnownVersions() }: LocalOptions = {}
+    { inside, isReadOnly = false, hidden, known = new KnownVersions() }: LocalOptions = {}
   ) {
     this.#inside = inside
+    this.#isReadOnly = isReadOnly
     this.#lab = lab
     this.#source = source
     this.#owner = statSync(lab)
@@ -208,7 +212,7 @@ export class LocalFolder {
         if (!isValid) misnamed.push(path)
         if (info === undefined) continue
         const { size, mtimeMs } = info
-        const mode = this.#inside === undefined ? info.mode : modeAt(this.#inside + path, info.mode)
+        const mode = this.#isReadOnly ? this.modeInNode(path, info.mode) : info.mode
         const isFolder = info.isDirectory() && isCopied(path)
         const isEntered = isFolder && (scope === null || !isSkipped(scope, path))
         using child = isEntered ? attempt(path, () => folder.child(name)) : null
@@ -248,6 +252,11 @@ export class LocalFolder {
       await promisify(fsync)(fd).finally(() => closeSync(fd))
     }
     await Promise.allSettled(paths.map(flushOne))
+  }
+
+  /** Returns the mode that an entry may have in a lab's node. */
+  modeInNode(path: string, mode: number): number {
+    return this.#inside === undefined ? mode : modeAt(this.#inside + path, mode)
   }
 
   /** Changes the permissions of a file or a folder. `mode` includes the type. */
@@ -339,10 +348,7 @@ export class LocalFolder {
     return this.#asOwner(() => {
       const aside = this.#asideOf(path, content.data.length, isRejected)
       using folder = this.#open(dirname(aside), true) as TreeFolder
-      const original = ignoring(['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'], () => lstatSync(this.fileOf(path)))
-      const isPrivate = original?.isFile() === true && (original.mode & 0o004) === 0
-      const mode = isPrivate ? content.mode & ~0o077 : content.mode
-      place(folder, basename(path), { ...content, mode }, () => undefined)
+      place(folder, basename(path), content, () => undefined)
       return join(this.#lab, aside)
     })
   }
@@ -413,12 +419,15 @@ export class LocalFolder {
     })
   }
 
-  /** Returns the path in the lab for a version that is moved aside. */
+  /** Returns the path in the lab for a version that is moved aside. The folder of the pass is private, as the original one may be. */
   #asideOf(path: string, bytes: number, isRejected: boolean): string {
     const total = this.#asideBytes + Math.max(bytes, minAsideBytes)
     if (total > maxAsideBytes) throw new Error(`${asideFolder} grew by ${maxAsideBytes / 2 ** 20} MiB`)
     this.#asideBytes = total
-    return `${isRejected ? rejectedFolder : asideFolder}/${this.#asideName}/${this.#source}${path}`
+    const ofPass = `${isRejected ? rejectedFolder : asideFolder}/${this.#asideName}`
+    using folder = this.#open(ofPass, true) as TreeFolder
+    ignoring(withoutModes, () => chmodSync(folder.path, 0o700))
+    return `${ofPass}/${this.#source}${path}`
   }
 
   /** Opens a folder in the lab, after creating it if `creates`; null: it does not exist. Throws for a link. */

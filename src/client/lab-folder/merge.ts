@@ -111,9 +111,12 @@ function mergeEntry(path: string, sides: Sides, verdict: Verdict | undefined, me
     if (isFinal && takesTheirs) setAside()
     return
   }
-  const mode = mergedMode(last, ours?.version, theirs?.version)
   const differs = !isSameContent(ours?.version, theirs?.version)
   const isSent = differs && (verdict === 'send' || !takesTheirs)
+  const wanted =
+    mergedMode(last, ours?.version, theirs?.version) ?? (isSent ? modeIn(ours?.version) : undefined)
+  const mode =
+    wanted === undefined || wanted === modeIn(theirs?.version) ? wanted : local.modeInNode(path, wanted)
   if (isSent && isConflict) setAside()
   if (differs && !isSent) {
     // A folder that still has files stays, and the next pass copies it back.
@@ -123,7 +126,7 @@ function mergeEntry(path: string, sides: Sides, verdict: Verdict | undefined, me
     if (theirs !== undefined && content === 'folder') local.setMode(path, theirs.mode)
     if (!isFolderVersion((theirs ?? ours)?.version)) changed.push(path)
   } else if (ours !== undefined && mode !== undefined && mode !== modeIn(ours.version)) {
-    local.setMode(path, (ours.mode & ~0o777) | mode)
+    local.setMode(path, (ours.mode & ~0o7777) | mode)
     if (isFileVersion(ours.version)) changed.push(path)
   }
   // If the machines do not get the user's changes now, the next pass finds no conflict.
@@ -135,7 +138,7 @@ function mergeEntry(path: string, sides: Sides, verdict: Verdict | undefined, me
 
 function entryWithMode(entry: Entry | undefined, mode: number | undefined): Entry | undefined {
   if (entry?.version == null || mode === undefined) return entry
-  return { ...entry, mode: (entry.mode & ~0o777) | mode, version: withMode(entry.version, mode) }
+  return { ...entry, mode: (entry.mode & ~0o7777) | mode, version: withMode(entry.version, mode) }
 }
 
 /** Returns the contents of one side that differ from the base; null: it has deleted the entry. */

@@ -47,7 +47,8 @@ function troubleOf(
   { failures, skipped }: Merged,
   unsent: readonly string[]
 ): string | null {
-  if (copy.isStarting === true && unsent.length > 0) return `its files do not fit into ${copy.entity}`
+  const mustArrive = copy.isStarting === true || copy.bind?.isReadOnly === true
+  if (mustArrive && unsent.length > 0) return `its files do not fit into ${copy.entity}`
   if (failures.length > 0) return 'files cannot be written there'
   if (isTooLarge) return `its largest files are left out, because it exceeds ${limit}`
   return skipped.length > 0 ? 'files cannot be read there' : null

@@ -7,7 +7,8 @@ export const folderContent = 'folder'
 
 /** The modes that the files of a topology have. */
 const usualModes = { file: 0o644, program: 0o755, folder: 0o755 }
-const modeSuffix = /-([0-7]{3})$/
+const modeSuffix = /-([0-7]{3,4})$/
+const stickyBit = 0o1000
 
 type Version = string | null | undefined
 
@@ -59,7 +60,7 @@ export function mergedMode(last: Version, ours: Version, theirs: Version): numbe
   if (ourMode === lastMode) return theirMode
   if (theirMode === lastMode) return ourMode
   const common = ourMode & theirMode
-  return (common & lastMode) === lastMode ? ourMode | theirMode : common
+  return (common & lastMode) === lastMode ? ourMode | theirMode : common | ((ourMode | theirMode) & stickyBit)
 }
 
 /**

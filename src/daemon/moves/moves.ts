@@ -295,12 +295,14 @@ export class Moves {
         `${name} is a device, which chooses its portal`,
         'give it another: violin network device set --help'
       )
-    // A service of Compose keeps its root, and can get another `on:` in its file. A node of a lab has neither.
-    if (entity.binds !== undefined && entity.keptSince === undefined)
+    if (entity.binds !== undefined)
       throw new ViolinError(
         'no-placement',
         `${name} cannot move, because it mounts ${entity.binds[0]?.folder}`,
-        'run `violin down`, then `violin up` without --local, which mirrors the folders'
+        // A service of Compose keeps its root, and can get another `on:` in its file. A node of a lab has neither.
+        entity.keptSince === undefined
+          ? 'run `violin down`, then `violin up` without --local, which mirrors the folders'
+          : 'name the new host with `on:` (in a Compose file, under `x-violin:`), and run `violin up`'
       )
     const needs = (await this.#parts.images.needsOf([[name, image.hash]])).get(name)
     const objection = pinned ? null : hostUnsuitableReason({ ...entity, needs, on: target.id }, target)

@@ -68,16 +68,22 @@ export function startCommandLines(node: Node, tool: LabTool): string[] {
 }
 
 /** Returns how the node calls a program of its container; null: it lacks the program or its script. */
-function findProgram({ files }: Node, path: string, args: readonly string[]): string | null {
+function findProgram({ files, foreign }: Node, path: string, args: readonly string[]): string | null {
   const fileAt = (one: string) => files.find((file) => file.path === posix.resolve('/', one))
+  // The import may have read only a sample of a bound folder, and follows no link to a folder.
+  const isBound = (one: string): boolean =>
+    foreign.files.some(({ bind }) => bind !== undefined && one.startsWith(`${bind.path}/`))
   const searched = path.includes('/') ? [] : containerPath.map((folder) => `${folder}/${path}`)
   const [own] = [...searched, path].flatMap((one) => fileAt(one) ?? [])
   if (own !== undefined)
     return otherShebang.test(new TextDecoder().decode(own.data.subarray(0, 100))) ? null : own.path
+  if (isBound(path)) return path
   // The images of VIOLIN can have it in another folder.
   const name = programOf([path])
   if (!shell.test(name)) return routerProgram.test(name) || busyboxProgram.test(name) ? name : null
-  return args.some((word) => /^-[a-z]*c[a-z]*$/.test(word) || fileAt(word) !== undefined) ? name : null
+  return args.some((word) => /^-[a-z]*c[a-z]*$/.test(word) || fileAt(word) !== undefined || isBound(word))
+    ? name
+    : null
 }
 
 function startsServiceAgain(node: Node, words: readonly string[]): boolean {

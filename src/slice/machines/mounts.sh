@@ -61,6 +61,8 @@ cover() {
     mkdir -p "$path"
   elif [ ! -e "$path" ]; then
     mkdir -p "$(dirname "$path")"
+    # The image can have a link to a missing file there, as at /etc/localtime.
+    [ ! -L "$path" ] || rm "$path"
     : >"$path"
   fi
   mount -o rbind "$source" "$path"

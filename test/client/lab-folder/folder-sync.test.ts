@@ -30,6 +30,7 @@ import type { Copy } from '#client/lab-folder/contract.ts'
 import { FolderSync } from '#client/lab-folder/folder-sync.ts'
 import { LocalFolder } from '#client/lab-folder/local-folder.ts'
 import type { FreezeRequest, SessionRequest } from '#core/base/session.ts'
+import { modeAt } from '#core/files/lab-binds.ts'
 import { takesChanges } from '#core/files/lab-paths.ts'
 import { fileNeeds, needs } from '../../support/abilities.ts'
 import type { ShowEntity } from '#api/results.ts'
@@ -175,6 +176,32 @@ test('a new mode conflicts with no writer, and changes no file outside the folde
       [['f 600 log', 'f 666 linked'], 'line during after']
     )
   assert.deepEqual([rejected(), statSync(join(root, 'outside')).mode & 0o777], [{}, 0o644])
+})
+
+test('a key in /root/.ssh becomes private on both sides, whichever side has made it', async (t) => {
+  const { ours, theirs, pass } = labOf(t, {})
+  t.mock.method(LocalFolder.prototype, 'modeInNode', (path: string, mode: number) =>
+    modeAt(`/root/.ssh${path}`, mode)
+  )
+  write(ours, { mine: 'user' })
+  write(theirs, { made: 'guest' })
+  await pass()
+  chmodSync(join(theirs, 'made'), 0o600)
+  await pass()
+  for (const side of [ours, theirs]) assert.deepEqual(listOf(side), ['f 600 made', 'f 600 mine'])
+})
+
+test('a folder for all users stays sticky, and the replaced files of a private one stay private', async (t) => {
+  const { lab, ours, theirs, pass, aside } = labOf(t, { 'private/secret': 'first' })
+  chmodSync(join(ours, 'private'), 0o700)
+  mkdirSync(join(theirs, 'tmp'))
+  chmodSync(join(theirs, 'tmp'), 0o1777)
+  write(theirs, { 'private/secret': 'guest' })
+  await pass()
+  for (const side of [ours, theirs])
+    assert.deepEqual(listOf(side), ['d 1777 tmp', 'd 700 private', 'f 644 private/secret'])
+  assert.deepEqual(aside(), { 'private/secret': 'first' })
+  assert.match(listOf(join(lab, '.violin-replaced')).join('\n'), /^d 700 [^/]+$/m)
 })
 
 test('the base of release 0.6.0 has no modes, and each side keeps those that it has chosen', async (t) => {

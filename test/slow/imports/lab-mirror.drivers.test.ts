@@ -236,6 +236,31 @@ for (const [change, [before, later]] of Object.entries(changesOfBinds))
     assert.deepEqual([integrity, acknowledged.filter((key) => !keys.has(key))], ['ok', []])
   })
 
+test('a start command runs through links, and a key is private in /root/.ssh', async (t) => {
+  const lab = mkdtempSync(join(work, 'lab-'))
+  const nodes = {
+    a: { cmd: 'sh /conf/current/start.sh', binds: ['conf:/conf:ro', 'ssh:/root/.ssh'] },
+    b: { cmd: 'sh /conf/start.sh', binds: ['conf:/conf:ro', 'ssh:/root/.ssh:ro'] }
+  }
+  write(lab, {
+    'keys.clab.yml': JSON.stringify({
+      name: 'keys',
+      topology: { defaults: { kind: 'linux', image: 'absent' }, nodes }
+    }),
+    'conf/v1/start.sh': 'stat -c %a /root/.ssh/id >/seen',
+    'ssh/id': 'key'
+  })
+  symlinkSync('v1', join(lab, 'conf/current'))
+  symlinkSync('v1/start.sh', join(lab, 'conf/start.sh'))
+  t.after(() => home.runViolin(['down', 'keys', '--yes']))
+  await home.violin('up', lab, '--driver', 'netns', '--pull', 'never')
+  for (const node of ['keys/a', 'keys/b']) assert.equal(await inside(home, node, 'cat', '/seen'), '600')
+  await inside(home, 'keys/a', 'sh', '-c', 'echo key >/root/.ssh/new')
+  await inside(home, 'keys/a', 'chmod', '600', '/root/.ssh/new')
+  await home.violin('down', 'keys')
+  assert.deepEqual(listOf(join(lab, 'ssh')), ['f 600 id', 'f 600 new'])
+})
+
 test("a machine's line ends, links and files with old dates survive `stop` and `up`", async (t) => {
   const { lab, apply } = await startLab(t, 'netns', ['touch -d 2001-01-01 /var/lib/app/old'])
   const script = String.raw`printf '#!/bin/sh\r\nx' >/var/lib/app/dos; ln -s log /data/link; echo more >>/data/log`

@@ -171,6 +171,7 @@ export async function imageArchives(): Promise<Uint8Array[]> {
       text
     ],
     ['etc/group', 'root:x:0:\nweb:x:1001:\nlogs:x:1002:web\nstaff:x:50:\n', text],
+    ['etc/zone', '', { type: 'symlink', linkname: '/missing/zone' }],
     ['home/web/', '', { uid: 1000, gid: 1001 }],
     ['log/', '', { mode: 0o777 }],
     ['tmp/', '', { mode: 0o1777 }]

@@ -389,6 +389,14 @@ ${idle}`
       await p.sees('a', 'stat -c %a /etc/conf /tool /run/secrets/key', '664 775 444')
     }
   },
+  'a file covers a link of the image that leads nowhere': {
+    services: { a: { volumes: ['./zone:/etc/zone:ro'] } },
+    files: { zone: 'UTC' },
+    async play(p) {
+      await p.up()
+      await p.sees('a', 'cat /etc/zone', 'UTC')
+    }
+  },
   'a restart shows the edit of a read-only file': {
     services: { a: { volumes: ['./conf:/etc/conf:ro'] } },
     files: { conf: 'first' },
