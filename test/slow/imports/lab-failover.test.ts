@@ -242,12 +242,12 @@ test('a node with a hidden bind waits for its host, also after `up`', async (t) 
   await switchOn(other)
 })
 
-test('`status` names a folder with too many files for the mirror, and its node still restarts', async (t) => {
+test('`status` names a folder with a file that is too large for the mirror, and its node still restarts', async (t) => {
   await startLab(t, 'netns', { ...containerlab(['out:/out'], 'ls /out | wc -l'), 'out/': '' })
-  await exec(home, 'net/n', 'sh', '-c', 'cd /out; seq 10001 | xargs touch')
-  await until('the problem', status, (text) => /out: it has more than 10000 files/.test(text))
+  await exec(home, 'net/n', 'sh', '-c', 'cd /out; seq 10001 | xargs touch; truncate -s 1100M large')
+  await until('the problem', status, (text) => /out: its largest files are left out/.test(text))
   await home.violin('restart', 'net/n')
-  assert.deepEqual(await atStart(), ['10001'])
-  await sh('rm /out/*0')
-  await until('the end of the problem', status, (text) => !text.includes('10000 files'))
+  assert.deepEqual(await atStart(), ['10002'])
+  await sh('rm /out/large')
+  await until('the end of the problem', status, (text) => !text.includes('largest files'))
 })
