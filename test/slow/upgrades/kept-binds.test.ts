@@ -50,7 +50,7 @@ chownSync(user.folder, userId, userId)
 await home.violin('init', '--name', 'home')
 await home.startDaemon()
 
-/** The mirror has nothing of these files but the content of the key. */
+/** The mirror lacks `.git`, the owner of the key, and its hard link. */
 const makeTree =
   'mkdir -m 700 .git; echo ref >.git/HEAD; echo secret >key; chmod 600 key; ln key hard; ln -s key link'
 const listTree = "stat -c '%n %a %u' .git key; stat -c %h key; cat link .git/HEAD"
@@ -301,7 +301,7 @@ test('a node starts from the mirror on a host of the previous release, before it
   await node.moveTo(old)
   assert.match(await node.atStart(), /^conf:2 /)
   await home.violin('save', node.name)
-  assert.equal(await node.sh('cat conf /out/file; [ ! -L link ]'), '2\n2')
+  assert.equal(await node.sh('cat conf /out/file; readlink link; stat -c %a key'), '2\n2\nkey\n600')
   await asUser('daemon', '--detach')
   await node.down()
 })
