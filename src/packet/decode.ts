@@ -11,7 +11,7 @@ import { readIcmp, readIcmp6 } from './icmp.ts'
 import { readGre, readIpv4, readIpv6 } from './ip.ts'
 import { Bytes, type Field, type Layer, MalformedPacketError, type Protocol } from './layer.ts'
 import { readArp, readEthernet, readLlc, readLldp, readStp, readVlan } from './link.ts'
-import { readIsis, readOspf, readRip, readRipng } from './routing.ts'
+import { readBfd, readIsis, readOspf, readRip, readRipng } from './routing.ts'
 import { readTcp, readUdp, readVxlan } from './transport.ts'
 
 /** Most headers of a frame that are read. */
@@ -54,7 +54,8 @@ const readers: Readonly<Record<Protocol, (bytes: Bytes) => Layer>> = {
   DHCPv6: readDhcp6,
   BGP: readBgp,
   RIP: readRip,
-  RIPng: readRipng
+  RIPng: readRipng,
+  BFD: readBfd
 }
 
 export const protocolNames: readonly string[] = Object.keys(readers)

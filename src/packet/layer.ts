@@ -27,6 +27,7 @@ export type Protocol =
   | 'BGP'
   | 'RIP'
   | 'RIPng'
+  | 'BFD'
 
 export interface Layer {
   readonly summary: string

@@ -164,3 +164,24 @@ export function readIsis(bytes: Bytes): Layer {
   const id = `${system(12)}.${hex(bytes.u8(18), 2)}-${hex(bytes.u8(19), 2)}`
   return { summary: `${name} ${id}, seq ${bytes.u32(20)}, lifetime ${bytes.u16(10)} s` }
 }
+
+const bfdStates: Names = { 0: 'admin down', 1: 'down', 2: 'init', 3: 'up' }
+
+export function readBfd(bytes: Bytes): Layer {
+  const milliseconds = (microseconds: number): string => `${microseconds / 1_000} ms`
+  bytes.fields({
+    Version: 3,
+    Diagnostic: 5,
+    State: [2, bfdStates],
+    Flags: [6, flagsOf('multipoint', 'demand', 'authenticated', 'independent', 'final', 'poll')],
+    Multiplier: 8,
+    Length: 8,
+    'My discriminator': 32,
+    'Your discriminator': 32,
+    'Transmit interval': [32, milliseconds],
+    'Receive interval': [32, milliseconds],
+    'Echo interval': [32, milliseconds]
+  })
+  const interval = milliseconds(bytes.u32(12))
+  return { summary: `${bfdStates[bytes.u8(1) >> 6]}, interval ${interval}, multiplier ${bytes.u8(2)}` }
+}

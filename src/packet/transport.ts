@@ -34,6 +34,8 @@ const udpServices: Readonly<Record<number, Protocol>> = {
   521: 'RIPng',
   546: 'DHCPv6',
   547: 'DHCPv6',
+  3784: 'BFD',
+  4784: 'BFD',
   4789: 'VXLAN',
   5353: 'DNS',
   // The default port of Linux.

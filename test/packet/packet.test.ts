@@ -90,11 +90,44 @@ test('a filter selects by protocol, address, port and text', () => {
     ['src host FD00:0::b451:a7ff:fe7f:e3f7', 'ICMPv6'],
     ['10.0.0.2 arp', 'ARP'],
     ['10.0.0.22', ''],
-    ['web.lab', 'DNS']
+    ['web.lab', 'DNS'],
+    ['(icmp or arp) and src 10.0.0.1', 'ARP ICMP'],
+    ['!(icmp||arp)&&ip', 'BGP DNS'],
+    ['arp or tcp and udp', 'ARP'],
+    ['net 10.5.0.0/30', 'ICMP'],
+    ['net 10.5.0.3/30', 'ICMP'],
+    ['net 0.0.0.0/0', 'ARP ICMP BGP DNS'],
+    ['src net fd00::/16', 'ICMPv6'],
+    ['port 53 or 179', 'BGP DNS'],
+    ['not not arp', 'ARP']
   ] as const) {
-    const found = packets.filter(filterOf(filter)).map(({ protocol }) => protocol)
-    assert.equal(found.join(' '), expected, filter)
+    const { matches, problem } = filterOf(filter)
+    const found = packets.filter(matches).map(({ protocol }) => protocol)
+    assert.deepEqual([found.join(' '), problem], [expected, null], filter)
   }
+})
+
+test('a filter that is not understood says why, and hides no packet', () => {
+  const packet = decodePacket(frameWith('who has'))
+  for (const [filter, expected] of [
+    ['ip.addr==10.0.1.1', /"ip.addr==10.0.1.1" is not supported; write host 10.0.0.1/],
+    ['tcp.port == 80', /"tcp.port" is not supported/],
+    ['tcp[13] & 2 != 0', /not supported/],
+    ['portrange 1-9', /not supported/],
+    ['(icmp or arp', /"\(" has no/],
+    ['icmp)', /"\)" has no/],
+    ['icmp and ()', /a condition is missing/],
+    ['port http', /"port" needs a value, as in port 53/],
+    ['port 70000', /"port" needs a value/],
+    ['net 10.0.1', /"net" needs a value/],
+    ['src 10.0.0', /"src" needs a value/],
+    ['('.repeat(100_000), /can have 200 words/]
+  ] as const) {
+    const { matches, problem } = filterOf(filter)
+    assert.match(problem ?? '', expected)
+    assert.ok(matches(packet))
+  }
+  assert.deepEqual(filterOf('tcp and htp').texts, ['htp'])
 })
 
 test('the list orders the batches of several hosts by time, and counts dropped frames', () => {

@@ -1,7 +1,7 @@
 /** The live list of the packets of a capture. Only the rows in view are drawn. */
 import type { RefObject, VNode } from 'preact'
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
-import { filterOf } from '#packet/filter.ts'
+import { filterOf, type PacketFilter } from '#packet/filter.ts'
 import { type ListedPacket, maxListedPackets } from '#packet/list.ts'
 import { Action } from '../base/action.tsx'
 import type { Capture } from '../state/captures.ts'
@@ -29,13 +29,20 @@ export function Packets({ capture, isShown }: PacketsProps): VNode {
   const last = useRef<readonly ListedPacket[]>([])
   if (isShown) last.current = isPaused ? pause.packets : capture.packets.read()
   const packets = last.current
-  const rows = useMemo(() => packets.filter(filterOf(filter)), [packets, filter])
+  const parsed = useMemo(() => filterOf(filter), [filter])
+  const rows = useMemo(() => packets.filter(parsed.matches), [packets, parsed])
+  const hint = hintOf(parsed, packets.length > 0 && rows.length === 0)
   const setPaused = (isWanted: boolean): void =>
     setPause(isWanted ? { capture, packets, opened: null } : null)
   const opened = isPaused ? pause.opened : null
   // The list pauses, or new packets would move the opened one out of view.
   const open = (packet: ListedPacket | null): void => setPause({ capture, packets, opened: packet })
   const root = useRef<HTMLDivElement>(null)
+  useLayoutEffect(() => {
+    // On a phone, the keyboard would cover the list.
+    const first = matchMedia('(pointer: coarse)').matches ? '.rows' : 'input'
+    root.current?.querySelector<HTMLElement>(first)?.focus()
+  }, [capture])
   const close = (): void => {
     open(null)
     root.current?.querySelector<HTMLElement>('.rows')?.focus()
@@ -51,26 +58,22 @@ export function Packets({ capture, isShown }: PacketsProps): VNode {
         <input
           type="search"
           aria-label="Filter packets"
+          aria-invalid={parsed.problem !== null}
           placeholder="Filter: icmp or arp, host 10.0.0.1, not port 22"
           spellcheck={false}
           value={filter}
           onInput={({ currentTarget }) => setFilter(currentTarget.value)}
         />
-        <Action
-          class={isPaused ? 'call' : ''}
-          obstacle={!capture.isRunning && !isPaused && 'The capture has ended'}
-          onClick={() => setPaused(!isPaused)}
-        >
-          {isPaused ? 'Resume' : 'Pause'}
-        </Action>
-        <span class="count">
-          {describeCount(capture, filter.trim() === '' ? null : rows.length)}
-          {capture.problem !== '' && <span class="broken" role="alert">{` · ${capture.problem}`}</span>}
-        </span>
-        <Action obstacle={capture.bytes === 0 && 'Nothing has been captured'} onClick={() => capture.save()}>
-          {capture.isRunning ? 'Stop and save' : 'Save again'}
-        </Action>
+        <Controls
+          capture={capture}
+          isPaused={isPaused}
+          setPaused={setPaused}
+          matching={filter.trim() === '' || parsed.problem !== null ? null : rows.length}
+        />
       </div>
+      <p class="filter-hint" role="status">
+        {hint}
+      </p>
       <div class="split">
         <Rows
           rows={rows}
@@ -82,6 +85,43 @@ export function Packets({ capture, isShown }: PacketsProps): VNode {
         {opened !== null && <PacketDetails key={opened.number} packet={opened} close={close} />}
       </div>
     </div>
+  )
+}
+
+function hintOf({ problem, texts }: PacketFilter, hidesAll: boolean): string {
+  if (problem !== null) return `The filter is not applied: ${problem}`
+  const [text] = texts
+  return hidesAll && text !== undefined
+    ? `No packet matches. "${text}" is searched as text in each line.`
+    : ''
+}
+
+interface ControlsProps {
+  readonly capture: Capture
+  readonly isPaused: boolean
+  readonly setPaused: (isWanted: boolean) => void
+  /** Null: no filter applies. */
+  readonly matching: number | null
+}
+
+function Controls({ capture, isPaused, setPaused, matching }: ControlsProps): VNode {
+  return (
+    <>
+      <Action
+        class={isPaused ? 'call' : ''}
+        obstacle={!capture.isRunning && !isPaused && 'The capture has ended'}
+        onClick={() => setPaused(!isPaused)}
+      >
+        {isPaused ? 'Resume' : 'Pause'}
+      </Action>
+      <span class="count">
+        {describeCount(capture, matching)}
+        {capture.problem !== '' && <span class="broken" role="alert">{` · ${capture.problem}`}</span>}
+      </span>
+      <Action obstacle={capture.bytes === 0 && 'Nothing has been captured'} onClick={() => capture.save()}>
+        {capture.isRunning ? 'Stop and save' : 'Save again'}
+      </Action>
+    </>
   )
 }
 

@@ -91,6 +91,15 @@ export function useCaptures(id: string, name: string, started: (part: string) =>
   }
   // When the user chooses another VIOLIN, nothing could end these captures later.
   useEffect(() => () => all.forEach((capture) => capture.end()), [])
+  useEffect(() => {
+    // A reload would discard the packets of a running capture.
+    const ask = (event: Event): void => {
+      if (all.values().some(({ isRunning, packets }) => isRunning && packets.count > 0))
+        event.preventDefault()
+    }
+    addEventListener('beforeunload', ask)
+    return () => removeEventListener('beforeunload', ask)
+  }, [])
   return {
     all,
     running: new Map([...all].flatMap(([part, { isRunning, bytes }]) => (isRunning ? [[part, bytes]] : []))),
