@@ -8,6 +8,6 @@ hosts:
     lan: lan1
     workdir: /srv
     run: echo hello >index.html
-    command: httpd -f
+    command: httpd -f -vv
     ready: wget -q -O /dev/null localhost
   client: { lan: lan1 }

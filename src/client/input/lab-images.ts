@@ -1,5 +1,6 @@
 /** Gets the container images of labs, and the images that hosts build. */
 import type { Service } from '#api/contract.ts'
+import type { Topology } from '#core/spec/spec.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { imageNameOf, looksLikeReference, parseReference } from '#core/spec/image-reference.ts'
 import { reportLine } from '#terminal/print.ts'
@@ -53,6 +54,8 @@ export function findImages(service: Pick<Service, 'images'>): GetImages {
 }
 
 export interface ImageSuppliers {
+  /** Rejects a topology that cannot run anyway, before an image takes minutes. */
+  readonly checkTopology?: ((topology: Topology) => Promise<void>) | undefined
   /** Pulls a container image that this host does not have; absent: the topology is refused. */
   readonly pullImage?: ((image: string) => Promise<void>) | undefined
   /** Gets `router` or `host` if this host does not have it; absent: the topology is refused. */
@@ -63,7 +66,8 @@ export interface ImageSuppliers {
 export async function supplyImages(
   service: Pick<Service, 'images'>,
   entities: readonly { readonly image: string }[],
-  { pullImage, buildImage }: ImageSuppliers
+  { pullImage, buildImage }: ImageSuppliers,
+  beforeEach?: () => Promise<void> | undefined
 ): Promise<ReadonlySet<string>> {
   const rows = await service.images({})
   const images = new Set(rows.flatMap(({ names, bytes }) => (bytes === null ? [] : names)))
@@ -71,6 +75,7 @@ export async function supplyImages(
     const isBuilt = image === 'router' || image === 'host'
     const get = isBuilt ? buildImage : parseReference(image) === null ? undefined : pullImage
     if (get === undefined || images.has(imageNameOf(image))) continue
+    await beforeEach?.()
     await get(image)
     images.add(imageNameOf(image))
   }

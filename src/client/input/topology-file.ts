@@ -112,7 +112,7 @@ export async function readTopology(
   service?: Pick<Service, 'images'>,
   options: ReadOptions = {}
 ): Promise<Topology> {
-  const { pullImage, buildImage, labRoot, name, hasInputs, variables, driver, keep } = options
+  const { pullImage, buildImage, checkTopology, labRoot, name, hasInputs, variables, driver, keep } = options
   const opened =
     typeof file === 'object'
       ? openText(file)
@@ -123,7 +123,7 @@ export async function readTopology(
   const confirmOutside =
     typeof file === 'object' ? exceptOwnPaths(file, options.confirmOutside) : options.confirmOutside
   const settings = { ...(variables && { variables }), ...(driver && { driver }), ...(keep && { keep }) }
-  const suppliers = { pullImage, buildImage: buildImage && onceEach(buildImage) }
+  const suppliers = { pullImage, checkTopology, buildImage: buildImage && onceEach(buildImage) }
   const parse: Parse = async ({ text, ...source }) => {
     const topology = parseTopology(text, { ...source, ...settings })
     // The question comes before the daemon starts, and before an image is fetched.
@@ -305,7 +305,9 @@ async function withImages(
   suppliers: ImageSuppliers
 ): Promise<Topology> {
   if (topology.entities.every(({ image }) => image === tinyImage.name)) return topology
-  const images = await supplyImages(service, topology.entities, suppliers)
+  const images = await supplyImages(service, topology.entities, suppliers, () =>
+    suppliers.checkTopology?.(topology)
+  )
   return parseTopology(text, { ...options, images })
 }
 

@@ -2,7 +2,8 @@
 import { setTimeout } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
 import type { HostRow, Progress } from '#api/results.ts'
-import { hostsNamedIn, notStartedError } from '#core/layout/placement/find-host.ts'
+import type { HostId } from '#core/base/ids.ts'
+import { findHost, hostsNamedIn, notStartedError } from '#core/layout/placement/find-host.ts'
 import type { Topology } from '#core/spec/spec.ts'
 
 const askAgainMs = 250
@@ -26,10 +27,26 @@ export async function* untilHostsStart(
   }
 }
 
+/** Throws ViolinError if the mesh has no host with a name that the topology uses. */
+export async function assertHostsExist(service: Pick<Service, 'hosts'>, topology: Topology): Promise<void> {
+  const named = hostsNamedIn(topology)
+  if (named.length === 0) return
+  const hosts = (await service.hosts({})).map(({ id, name, state }) => ({
+    id: id as HostId,
+    name,
+    left: isGone(state)
+  }))
+  for (const nameOrId of named) findHost(nameOrId, hosts, topology.name)
+}
+
+function isGone(state: HostRow['state']): boolean {
+  return state === 'left' || state === 'revoked'
+}
+
 /** A new host can have the name of one that has left. */
 function hasNotStarted(nameOrId: string, rows: readonly HostRow[]): boolean {
   const present = rows.filter(
-    ({ id, name, state }) => (id === nameOrId || name === nameOrId) && state !== 'left' && state !== 'revoked'
+    ({ id, name, state }) => (id === nameOrId || name === nameOrId) && !isGone(state)
   )
   return present.length > 0 && present.every((row) => row.hasNotStarted === true)
 }

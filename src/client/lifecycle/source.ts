@@ -15,7 +15,7 @@ import type { ConfirmOutside } from '../input/used-files.ts'
 import { withInventory } from '../lab-folder/inventory.ts'
 import { withRunningLab } from '../lab-folder/running-lab.ts'
 import type { Lifecycle } from './lifecycle.ts'
-import { untilHostsStart } from './named-hosts.ts'
+import { assertHostsExist, untilHostsStart } from './named-hosts.ts'
 import { isService } from '#core/spec/service-words.ts'
 
 const applyTimeoutMs = 120_000
@@ -79,6 +79,7 @@ export async function readRequest(
       ...options,
       hasInputs: true,
       mountsBinds: true,
+      checkTopology: local === true ? undefined : (next) => assertHostsExist(service, next),
       daemon: () => setUp().then(() => service),
       getImages: (images) => setUp().then(() => getImages(images)),
       mountLab: (lab, notes) => setUp().then(() => chooseMounts(service, lab, local === true, notes)),
