@@ -16,13 +16,14 @@ interface Event {
 
 /**
  * Hosts of neighbouring releases exchange only the kind and the text of an event. These are the texts of
- * daemon/runtime/running-violins.ts and of program-events.ts. A fault, a stop and a move cause none of them.
+ * daemon/runtime/running-violins.ts and of program-events.ts. Release 0.6.0 writes `is failed`.
+ * A fault, a stop and a move cause none of them.
  */
 const programFailure = /^the program of (\S+) .* with status ([1-9]\d*)$/
 const patterns: ReadonlyMap<string, RegExp> = new Map([
   ['program-ended', programFailure],
   ['program-looping', programFailure],
-  ['entity-failed', /^(\S+) is failed/]
+  ['entity-failed', /^(\S+) (?:has|is) failed/]
 ])
 
 const signalNames: Readonly<Record<number, string>> = {

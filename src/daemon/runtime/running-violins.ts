@@ -3,6 +3,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { faultEvents } from '#core/faults/machine-faults.ts'
 import type { LocalPart } from '#core/run/reconcile.ts'
+import { describeState } from '#core/status/state-words.ts'
 import { programEvents } from '#core/status/program-events.ts'
 import { refusedMark } from '#core/status/reasons.ts'
 import type { EntityStatus, SwitchStatus } from '#slice/status.ts'
@@ -157,7 +158,7 @@ export class RunningViolins {
     this.#logProgram(violin, previous, entity)
     if (previous?.state !== state && !isLeaving) {
       const why = reason === '' ? '' : `: ${reason}`
-      this.#eventLog.add(`entity-${state}`, this.subject(violin), `${name} is ${state}${why}`)
+      this.#eventLog.add(`entity-${state}`, this.subject(violin), `${name} ${describeState(state)}${why}`)
     }
     this.#logFaults(violin, name, previous?.faults, entity.faults, state === 'running')
     for (const warning of entity.warnings ?? [])
