@@ -9547,6 +9547,19 @@ components:
           description: "The program of its `command:` or its container image; absent: it has none, or its host has
             reported none."
           $ref: "#/components/schemas/ProgramStatus"
+        volumes:
+          description: "The volumes that it mounts; absent: none."
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - path
+            properties:
+              name:
+                type: string
+              path:
+                type: string
         faults:
           description: "Its faults from `violin fault`; absent: none."
           $ref: "#/components/schemas/MachineFaults"

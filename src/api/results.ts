@@ -445,6 +445,8 @@ export interface ShowEntity {
   readonly command?: readonly string[]
   /** The program of its `command:` or its container image; absent: it has none, or its host has reported none. */
   readonly program?: ProgramStatus
+  /** The volumes that it mounts; absent: none. */
+  readonly volumes?: readonly { readonly name: string; readonly path: string }[]
   /** Its faults from `violin fault`; absent: none. */
   readonly faults?: MachineFaults
   /** It has run out of space for its files. */

@@ -476,6 +476,7 @@ function showEntity(
     bootMs,
     memoryMiB: entity.memoryMiB,
     ...(program && { program }),
+    ...(entity.volumes && { volumes: entity.volumes.map(({ name, path }) => ({ name, path })) }),
     ...(faults && { faults }),
     ...(isDiskFull && { isDiskFull }),
     warnings: [...(state === 'running' ? moveWarnings(entity, host, statuses, nameOf) : []), ...warnings],
