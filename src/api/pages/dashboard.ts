@@ -1,4 +1,5 @@
 /** Messages between the page of the dashboard and `violin ui`, apart from the methods of the daemon. */
+import type { FaultKind, WrittenOptions } from '#core/faults/kinds.ts'
 import type { Plan, ShowEntity, ShowJetway, ShowLan } from '../results.ts'
 
 /**
@@ -27,6 +28,13 @@ export type SocketRequest =
 
 /** `text` is the end of the log, and replaces the text of the message before. */
 export type LogMessage = { readonly text: string } | { readonly error: string }
+
+/** A fault for `/api/fault`, in the words of `violin fault`. */
+export interface WrittenFault {
+  readonly kind: FaultKind
+  readonly groups: readonly (readonly string[])[]
+  readonly options: WrittenOptions
+}
 
 /** A request of the topology editor to `/topology/ACTION`. */
 export interface EditRequest {

@@ -1,6 +1,6 @@
 import { buildRouteMap, type RouteMap } from '@stricli/core'
 import { resolvePart, resolveViolin } from '#client/input/names.ts'
-import { injectFault } from '#client/lifecycle/inject-fault.ts'
+import { describeInjection, injectFault } from '#client/lifecycle/inject-fault.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { listFaults } from '#core/faults/active.ts'
 import {
@@ -10,8 +10,6 @@ import {
   parseFault,
   type WrittenOptions
 } from '#core/faults/kinds.ts'
-import { describePathRule } from '#core/spec/path-rules.ts'
-import { describeFaults } from '#core/faults/machine-faults.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import { type Argument, type Command, defineCommand } from '../base/command.ts'
@@ -81,9 +79,7 @@ async function inject(
     timeout
   )
   if (json === true) return printJson(result)
-  if ('fault' in result) return printLine(describePathRule(result.fault))
-  for (const { name, faults } of result.machines)
-    printLine(describeFaults(name, faults).join('; ') || `${name} has no fault`)
+  for (const line of describeInjection(result)) printLine(line)
 }
 
 const injections: Readonly<Record<FaultKind, Command>> = {

@@ -1,7 +1,8 @@
 import type { Service } from '#api/contract.ts'
 import { ruleId } from '#core/faults/active.ts'
 import type { Fault } from '#core/faults/kinds.ts'
-import { machineFaultId } from '#core/faults/machine-faults.ts'
+import { describeFaults, machineFaultId } from '#core/faults/machine-faults.ts'
+import { describePathRule } from '#core/spec/path-rules.ts'
 
 type Answer = Awaited<ReturnType<Service['pathFault' | 'machineFault']>>
 
@@ -22,4 +23,12 @@ export async function injectFault(
   const ids =
     fault.action === 'resume' ? [] : answer.machines.map(({ name }) => machineFaultId(fault.action, name))
   return { ...answer, ids }
+}
+
+/** Returns a line for the partition or delay, or for each machine. */
+export function describeInjection(answer: Answer): string[] {
+  if ('fault' in answer) return [describePathRule(answer.fault)]
+  return answer.machines.map(
+    ({ name, faults }) => describeFaults(name, faults).join('; ') || `${name} has no fault`
+  )
 }

@@ -23,7 +23,7 @@ import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { daemonRemedies } from '#client/base/systemd.ts'
 import { Access, isLocalHost, isOwnOrigin, keyOf } from '../base/access.ts'
 import { refuse, refuseUpgrade, sendFile, sharedFiles } from '../base/answers.ts'
-import { power, move } from './machines.ts'
+import { fault, move, power } from './machines.ts'
 import { invite, revoke } from './members.ts'
 import type { EditedFile } from './edited-file.ts'
 import { sendCapture } from './capture.ts'
@@ -53,6 +53,7 @@ const allowed: ReadonlySet<string> = new Set<Method>([
   'trace',
   'events',
   'link',
+  'heal',
   'migrate'
 ])
 
@@ -63,6 +64,7 @@ const routes = new Map<string, Route>([
   ['/api/revoke', revoke],
   ['/api/power', power],
   ['/api/move', move],
+  ['/api/fault', fault],
   ...topologyRoutes
 ])
 
