@@ -2,6 +2,7 @@
 import { render, type VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { askEditor, openWindow } from './state/api.ts'
+import { keepFocus } from './base/focus.ts'
 import { Dashboard } from './pages/violin/page.tsx'
 import { PageHeader } from './components/header.tsx'
 import { Pages } from './pages/pages.tsx'
@@ -23,27 +24,19 @@ function App(): VNode {
     sessionStorage.setItem('violin', id)
     choose(id)
   }
-  if (!live.hasAccess)
-    return (
-      <Notice
-        title="This window has no access"
-        text="Open an address that violin ui printed; each opens one window."
-      />
-    )
   const latest = live.history.moments.at(-1)
   if (chosenViolin === '' || live.violins?.length === 0)
     return <StartPage pick={pick} refresh={live.refresh} other={violin ?? live.violins?.[0]?.id} />
-  if (violin === null || latest?.show.id !== violin) return <Notice title="Loading" text={live.problem} />
+  if (violin === null || latest?.show.id !== violin) return <Loading problem={live.problem} />
   return <Dashboard key={violin} violin={violin} live={live} latest={latest} pick={pick} />
 }
 
-function Notice({ title, text }: { readonly title: string; readonly text: string }): VNode {
+function Loading({ problem }: { readonly problem: string }): VNode {
   return (
     <>
-      <PageHeader />
-      <main class="notice">
-        <h1>{title}</h1>
-        <p>{text}</p>
+      <PageHeader problem={problem} />
+      <main class="notice loading">
+        <h1>Loading</h1>
       </main>
     </>
   )
@@ -57,6 +50,9 @@ async function chooseFile(): Promise<void> {
     sessionStorage.setItem('violin', opened?.violin ?? '')
 }
 
+// The address of a restarted `violin ui` differs only after the `#`, so the browser would not load the page again.
+addEventListener('hashchange', () => location.reload())
+keepFocus()
 void openWindow()
   .then(chooseFile)
   .catch(() => undefined)

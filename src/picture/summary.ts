@@ -1,9 +1,10 @@
 /** Describes the state of a VIOLIN in one sentence: the cause first, then its effects. Pure. */
 import { describeFramesOnly } from '#core/status/frames-only.ts'
 import { counted } from '#core/base/list-first.ts'
+import { listFaults } from '#core/faults/active.ts'
 import { describeFaults } from '#core/faults/machine-faults.ts'
 import { isProgramFault, type ProgramStatus } from '#core/status/program.ts'
-import { describePathRule } from '#core/spec/path-rules.ts'
+import { describeState } from '#core/status/state-words.ts'
 import type { Show, ShowEntity } from '#api/results.ts'
 import { isCut } from './conditions.ts'
 import { silentHosts } from './silence.ts'
@@ -18,13 +19,26 @@ export interface Summary {
   readonly details: string
 }
 
-/** Returns how urgent the state of an entity is. A stop on purpose is fine, and so is a program that ended with status 0. */
+/**
+ * Returns how urgent the state of an entity is. A stop on purpose is fine, and so is a program that ended with status 0. An
+ * injected fault needs attention, but is no failure.
+ */
 export function healthOf(entity: EntityState): Health {
-  const { state } = entity
+  const { state, faults } = entity
   if (state === 'failed' || state === 'refused' || state === 'unreachable') return 'broken'
   const ended = endedProgramOf(entity)
-  if (ended !== null && ended.exitStatus !== 0) return 'broken'
-  return state === 'pending' || state === 'booting' || ended?.state === 'restarting' ? 'starting' : 'good'
+  if ((ended !== null && ended.exitStatus !== 0) || isUnhealthy(entity)) return 'broken'
+  return faults !== undefined || isStarting(entity) ? 'starting' : 'good'
+}
+
+function isUnhealthy({ state, program }: EntityState): boolean {
+  return state === 'running' && program?.state === 'running' && program.health === 'unhealthy'
+}
+
+/** A crashed machine is `pending`, but does not start. */
+function isStarting({ state, program, faults }: EntityState): boolean {
+  if (state !== 'running') return (state === 'pending' && faults?.isCrashed !== true) || state === 'booting'
+  return program?.state === 'restarting' || (program?.state === 'running' && program.isPending === true)
 }
 
 /** Returns the program of a running machine if that program has ended without a fault; otherwise null. */
@@ -43,37 +57,42 @@ export function programSummary({ state, exitStatus, restarts }: ProgramStatus): 
   return `exited${status}${count}${state === 'restarting' ? ', and starts again' : ''}`
 }
 
+/** Describes a program that has ended or is not healthy; empty: neither applies. */
+function programTrouble(entity: EntityState): string {
+  const ended = endedProgramOf(entity)
+  if (ended !== null) return `its program ${programSummary(ended)}`
+  if (isUnhealthy(entity)) return 'its health check fails'
+  return entity.state === 'running' && isStarting(entity) ? 'its health check has not passed yet' : ''
+}
+
 /** Returns why an entity is not healthy; empty: no reason is known. */
 export function troubleOf(entity: ShowEntity): string {
-  const ended = endedProgramOf(entity)
-  return ended === null ? entity.reason : `its program ${programSummary(ended)}`
+  return programTrouble(entity) || entity.reason || describeFaults(entity.name, entity.faults).join('; ')
 }
 
 /** Describes a state for a tooltip, such as `a is running on h1; its program exited with status 3`. */
 export function stateTitle(name: string, entity: EntityState, host: string | null): string {
-  const ended = endedProgramOf(entity)
-  const program = ended === null ? '' : `; its program ${programSummary(ended)}`
-  const state = `${name} is ${entity.state}${host === null ? '' : ` on ${host}`}${program}`
-  return [state, ...describeFaults(name, entity.faults)].join('; ')
+  const state = `${name} ${describeState(entity.state)}${host === null ? '' : ` on ${host}`}`
+  return [state, programTrouble(entity), ...describeFaults(name, entity.faults)].filter(Boolean).join('; ')
 }
 
-/** The details name active partitions and delays in every state, because they can be its cause. */
+/** Names the injected faults in every state, because they can be its cause. */
 export function summarize(show: Show): Summary {
   const summary = summarizeState(show)
-  const [first, ...others] = show.faults ?? []
+  const [first, ...others] = listFaults(show)
   if (first === undefined) return summary
   const faults =
-    describePathRule(first) + (others.length > 0 ? `, and ${counted(others.length, 'more fault')}` : '')
+    first.description + (others.length > 0 ? `, and ${counted(others.length, 'more fault')}` : '')
+  if (summary.health === 'good') return { health: 'starting', text: faults, details: summary.details }
   return { ...summary, details: [summary.details, faults].filter(Boolean).join('; ') }
 }
 
 function summarizeState(show: Show): Summary {
-  const { entities, lans, framesOnly = [] } = show
+  const { entities, lans } = show
   const stale = silentHosts(show)
   const broken = entities.filter((entity) => healthOf(entity) === 'broken')
-  const starting = entities.filter((entity) => healthOf(entity) === 'starting')
+  const starting = entities.filter(isStarting)
   const dark = lans.filter(({ vswitch, ports }) => vswitch.active === null && ports.length > 0)
-  const names = (all: readonly { readonly name: string }[]): string => list(all.map(({ name }) => name))
   const lost = broken.filter(({ state }) => state === 'unreachable')
   if (stale.length > 0 && dark.length + lost.length > 0) {
     const effects = [
@@ -86,8 +105,11 @@ function summarizeState(show: Show): Summary {
       details: effects.join('; ')
     }
   }
-  if (broken[0] !== undefined)
-    return { health: 'broken', text: `${names(broken)} failed`, details: troubleOf(broken[0]) }
+  const failed = broken.filter((entity) => !isUnhealthy(entity))
+  if (failed[0] !== undefined)
+    return { health: 'broken', text: `${names(failed)} failed`, details: troubleOf(failed[0]) }
+  if (broken.length > 0)
+    return { health: 'broken', text: `${names(broken)} ${verb(broken, 'is', 'are')} unhealthy`, details: '' }
   if (starting[0] !== undefined)
     return {
       health: 'starting',
@@ -100,8 +122,14 @@ function summarizeState(show: Show): Summary {
       text: `${names(dark)} ${verb(dark, 'has', 'have')} no vSwitch yet`,
       details: ''
     }
+  return summarizeRunning(show)
+}
+
+function summarizeRunning(show: Show): Summary {
+  const { entities, framesOnly = [] } = show
+  const stale = silentHosts(show)
   const stopped = entities.filter(({ state }) => state === 'stopped')
-  const faulty = entities.filter(({ faults }) => faults !== undefined)
+  const ended = entities.filter((entity) => endedProgramOf(entity) !== null)
   const running = entities.length - stopped.length
   const cut = entities.flatMap(({ name, nics }) =>
     nics.flatMap((nic) => (isCut(nic.link) ? [`${name}:${nic.name}`] : []))
@@ -110,7 +138,7 @@ function summarizeState(show: Show): Summary {
     health: 'good',
     text: running === 1 ? '1 machine runs' : `${stopped.length === 0 ? 'All ' : ''}${running} machines run`,
     details: [
-      ...(faulty.length > 0 ? [`${names(faulty)} ${verb(faulty, 'has', 'have')} an injected fault`] : []),
+      ...(ended.length > 0 ? [`the ${verb(ended, 'program', 'programs')} of ${names(ended)} ended`] : []),
       ...(cut.length > 0 ? [`${list(cut)} ${verb(cut, 'is', 'are')} cut`] : []),
       ...(stopped.length > 0 ? [`${names(stopped)} ${verb(stopped, 'is', 'are')} stopped`] : []),
       ...(framesOnly.length > 0 ? [describeFramesOnly(list(framesOnly))] : []),
@@ -119,6 +147,10 @@ function summarizeState(show: Show): Summary {
         : [])
     ].join('; ')
   }
+}
+
+function names(all: readonly { readonly name: string }[]): string {
+  return list(all.map(({ name }) => name))
 }
 
 function verb(subjects: readonly unknown[], singular: string, plural: string): string {

@@ -40,7 +40,7 @@ export function Icon({ name, label }: { readonly name: IconName; readonly label?
 export function stateIcon(entity: EntityState): IconName {
   if (entity.state === 'unreachable') return 'lost'
   const health = healthOf(entity)
-  if (health !== 'good') return health === 'broken' ? 'failed' : 'starting'
-  if (entity.faults !== undefined) return 'fault'
+  if (health === 'broken') return 'failed'
+  if (health === 'starting') return entity.faults === undefined ? 'starting' : 'fault'
   return entity.state === 'stopped' || endedProgramOf(entity) !== null ? 'stopped' : 'running'
 }

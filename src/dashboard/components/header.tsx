@@ -2,10 +2,15 @@
 import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { ListRow, Show } from '#api/results.ts'
+import { printable } from '#core/base/printable.ts'
+import { listFaults } from '#core/faults/active.ts'
 import { summarize } from '#picture/summary.ts'
 import { Action } from '../base/action.tsx'
 import { Find } from './find.tsx'
+import { focusNext } from '../base/focus.ts'
 import { Icon } from '../base/icons.tsx'
+import { formatTime } from '../base/time.ts'
+import { CurrentOutage } from '../state/outage.ts'
 import { ChosenPage } from '../state/page.ts'
 import { HostProblems } from '../state/problems.ts'
 import { changeTheme } from '../state/theme.ts'
@@ -17,6 +22,8 @@ interface HeaderProps {
   readonly violin: string
   readonly pick: (id: string) => void
   readonly show: Show
+  /** Why `show` is outdated; empty: it is current. */
+  readonly problem: string
   readonly select: Select
   readonly findField: RefObject<HTMLInputElement | null>
   readonly view: View
@@ -26,22 +33,27 @@ interface HeaderProps {
 }
 
 export function Header(props: HeaderProps): VNode {
-  const { violins, violin, pick, show, select, findField, view, isMine } = props
-  const { health, text, details } = summarize(show)
+  const { violins, violin, pick, show, problem, select, findField, view, isMine } = props
+  const choose = (id: string): void => {
+    focusNext('header select')
+    pick(id)
+  }
   return (
     <header>
+      <OutageNotice problem={problem} />
       <PageChoice />
-      <select aria-label="VIOLIN" value={violin} onChange={({ currentTarget }) => pick(currentTarget.value)}>
+      <select
+        aria-label="VIOLIN"
+        value={violin}
+        onChange={({ currentTarget }) => choose(currentTarget.value)}
+      >
         {violins.map(({ id, name, owner }, _, all) => (
           <option key={id} value={id}>
             {all.filter((one) => one.name === name).length > 1 ? `${name} of ${owner}` : name}
           </option>
         ))}
       </select>
-      <p class={`summary ${health}`} role="status">
-        <Icon name={health === 'broken' ? 'lost' : health === 'starting' ? 'starting' : 'good'} />
-        <span>{text}</span> <small>{details}</small>
-      </p>
+      <Summary show={show} isOutdated={problem !== ''} />
       <Find field={findField} show={show} select={select} />
       <div class="views" role="group" aria-label="View">
         <button aria-pressed={!view.isMap} onClick={() => view.setMap(false)}>
@@ -73,10 +85,46 @@ export function Header(props: HeaderProps): VNode {
   )
 }
 
+function Summary({ show, isOutdated }: { readonly show: Show; readonly isOutdated: boolean }): VNode {
+  const { health, text, details } = summarize(show)
+  if (isOutdated) return <p class="summary">{`Last known: ${text}`}</p>
+  const icons = {
+    good: 'good',
+    starting: listFaults(show).length > 0 ? 'fault' : 'starting',
+    broken: 'lost'
+  } as const
+  return (
+    <p class={`summary ${health}`} role="status" title={details}>
+      <Icon name={icons[health]} />
+      <span>{text}</span> <small>{details}</small>
+    </p>
+  )
+}
+
+/** Says why the page is outdated. While it is shown, pages.css dims the rest of the page. */
+function OutageNotice({ problem }: { readonly problem: string }): VNode | null {
+  const { cause, sinceMs } = useContext(CurrentOutage) ?? { cause: problem, sinceMs: null }
+  if (cause === '') return null
+  return (
+    <p class="outage" role="alert">
+      <Icon name="lost" />{' '}
+      <b>{sinceMs === null ? 'Not up to date:' : `Not updated since ${formatTime(sinceMs)}:`}</b>{' '}
+      {printable(cause)}
+    </p>
+  )
+}
+
 /** The header of a page that shows no VIOLIN. */
-export function PageHeader({ children }: { readonly children?: ComponentChildren }): VNode {
+export function PageHeader({
+  children,
+  problem = ''
+}: {
+  readonly children?: ComponentChildren
+  readonly problem?: string
+}): VNode {
   return (
     <header>
+      <OutageNotice problem={problem} />
       <PageChoice />
       <p class="summary">{children}</p>
       <ThemeButton />

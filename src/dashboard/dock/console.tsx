@@ -1,6 +1,6 @@
 /** A console: connects the frame that draws the terminal with a session of the entity. */
 import type { VNode } from 'preact'
-import { useEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import {
   encodeSessionFrame,
   SessionDecoder,
@@ -19,42 +19,61 @@ interface ConsoleProps {
   readonly left: () => void
 }
 
+const controlKeys: Readonly<Record<string, string>> = { Enter: '\r', Backspace: '\x7f' }
+
 export function Console({ violin, entity, focus, left }: ConsoleProps): VNode {
   const frame = useRef<HTMLIFrameElement>(null)
   const port = useRef<MessagePort | null>(null)
+  const session = useRef<Session | null>(null)
   const leave = useRef(left)
   leave.current = left
-  useEffect(() => {
+  useLayoutEffect(() => {
     const element = frame.current
     if (element === null) return
     const channel = new MessageChannel()
     port.current = channel.port1
-    const end = connect(channel.port1, violin, entity, () => leave.current())
+    session.current = connect(channel.port1, violin, entity, () => leave.current())
     const begin = (): void => element.contentWindow?.postMessage('', '*', [channel.port2])
     element.addEventListener('load', begin, { once: true })
     element.src = '/terminal.html'
-    return end
+    return session.current.end
   }, [violin, entity])
-  useEffect(() => {
-    if (focus !== null) port.current?.postMessage('focus')
+  useLayoutEffect(() => {
+    if (focus === null) return
+    frame.current?.parentElement?.focus()
+    port.current?.postMessage('focus')
   }, [focus])
-  return <iframe ref={frame} class="console" sandbox="allow-scripts" title={`Console of ${entity}`} />
+  // The box around the frame has the focus until the terminal has loaded. Its keys are no shortcuts of the page.
+  const pressed = (event: KeyboardEvent): void => {
+    event.stopPropagation()
+    const text = event.key.length === 1 ? event.key : controlKeys[event.key]
+    if (text === undefined || event.ctrlKey || event.metaKey) return
+    event.preventDefault()
+    session.current?.type(text)
+  }
+  return (
+    <div class="console-box" tabIndex={-1} onKeyDown={pressed}>
+      <iframe ref={frame} class="console" sandbox="allow-scripts" title={`Console of ${entity}`} />
+    </div>
+  )
 }
 
-/**
- * Opens a session when the terminal has sent its first size, and another one when the user types after its end. Returns
- * a function that ends the session.
- */
-function connect(port: MessagePort, violin: string, entity: string, left: () => void): () => void {
+interface Session {
+  readonly type: (text: string) => void
+  readonly end: () => void
+}
+
+/** Opens a session at the terminal's first size or key, and another one when the user types after its end. */
+function connect(port: MessagePort, violin: string, entity: string, left: () => void): Session {
   let socket: WebSocket | null = null
   let size = { rows: 24, columns: 80 }
   const write = (text: string): void => port.postMessage(new TextEncoder().encode(text))
-  const send = (type: number, payload: Uint8Array): void => {
+  const send = (frameType: number, payload: Uint8Array): void => {
     // The terminal accepts keys before its session is open.
     if (socket?.readyState === WebSocket.CONNECTING)
-      socket.addEventListener('open', () => send(type, payload))
+      socket.addEventListener('open', () => send(frameType, payload))
     else if (socket?.readyState === WebSocket.OPEN)
-      socket.send(encodeSessionFrame(type, payload) as Uint8Array<ArrayBuffer>)
+      socket.send(encodeSessionFrame(frameType, payload) as Uint8Array<ArrayBuffer>)
   }
   const open = (): void => {
     socket = openSocket({ kind: 'console', violin, entity, ...size })
@@ -67,12 +86,14 @@ function connect(port: MessagePort, violin: string, entity: string, left: () => 
       write('\r\nThe session ended. Press a key to open another one.\r\n')
     )
   }
+  const type = (text: string): void => {
+    if (socket?.readyState === WebSocket.CLOSED) return open()
+    if (socket === null) open()
+    send(sessionFrameType.stdin, new TextEncoder().encode(text))
+  }
   port.addEventListener('message', ({ data }: MessageEvent<TerminalMessage>) => {
     if (data.kind === 'left') return left()
-    if (data.kind === 'typed') {
-      if (socket?.readyState === WebSocket.CLOSED) return open()
-      return send(sessionFrameType.stdin, new TextEncoder().encode(data.text))
-    }
+    if (data.kind === 'typed') return type(data.text)
     size = { rows: data.rows, columns: data.columns }
     if (socket === null) return open()
     const payload = new Uint8Array(4)
@@ -81,10 +102,11 @@ function connect(port: MessagePort, violin: string, entity: string, left: () => 
     send(sessionFrameType.resize, payload)
   })
   port.start()
-  return () => {
+  const end = (): void => {
     socket?.close()
     port.close()
   }
+  return { type, end }
 }
 
 function receive(port: MessagePort, { type, payload }: SessionFrame): void {

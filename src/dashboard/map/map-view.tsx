@@ -3,12 +3,13 @@ import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks'
 import type { Outline } from '#api/pages/dashboard.ts'
 import type { Show } from '#api/results.ts'
-import { describePathRule, isPartition } from '#core/spec/path-rules.ts'
+import { listFaults } from '#core/faults/active.ts'
 import { drawMap, isDense } from '#picture/map/drawing.ts'
 import { type Highlight, marksOf } from '#picture/map/highlight.ts'
 import { hostsOnMap } from '#picture/map/hosts.ts'
 import type { Box } from '#picture/map/room.ts'
 import type { Rates } from '#picture/rates.ts'
+import { FaultList, type Healing } from '../base/fault-list.tsx'
 import type { Select, Selection } from '../state/selection.ts'
 import { type Zoom, zoomStep } from '../state/view.ts'
 import { type Draw, Notice, useEdits } from './edits.tsx'
@@ -41,6 +42,8 @@ interface MapProps {
   readonly draw: Draw | null
   /** Renames and deletes while the map has no tools; a text: the reason why that is impossible. Absent: no menu. */
   readonly edit?: Draw | string
+  /** Absent: the user cannot heal faults. */
+  readonly healing?: Healing
   readonly children?: ComponentChildren
 }
 
@@ -59,10 +62,7 @@ export function MapView(props: MapProps): VNode {
   )
   useLayoutEffect(() => world.current?.style.setProperty('--growth', String(growth)), [growth])
   const { frame, world, viewport } = useViewport({ arrangement, bounds, tools }, zoom)
-  useEffect(() => {
-    const chosen = world.current?.querySelector('.selected')
-    if (chosen != null) viewport.current?.reveal(chosen)
-  }, [selection])
+  useEffect(() => viewport.current?.revealSelected(), [selection])
   const clicked = (event: MouseEvent): void => {
     if (tools.tool === 'select') return event.target === frame.current ? select(null) : undefined
     event.stopPropagation()
@@ -92,24 +92,10 @@ export function MapView(props: MapProps): VNode {
       {draw === null ? <div class="bar tools">{children}</div> : <Toolbar {...tools} />}
       <ZoomButtons zoom={zoom} arrangement={arrangement} />
       <HostLegend {...parts} />
-      <Faults faults={show?.faults ?? []} />
+      <FaultList class="bar" faults={show === null ? [] : listFaults(show)} healing={props.healing} />
       <Notice {...edits} />
       {menu.view}
     </main>
-  )
-}
-
-/** Lists the partitions and delays. They lie between groups of machines, so no link can show them. */
-function Faults({ faults }: Required<Pick<Show, 'faults'>>): VNode | null {
-  if (faults.length === 0) return null
-  return (
-    <ul class="bar faults" aria-label="Active faults" tabIndex={0}>
-      {faults.map((fault, index) => (
-        <li key={index} class={isPartition(fault) ? 'broken' : 'starting'}>
-          {describePathRule(fault)}
-        </li>
-      ))}
-    </ul>
   )
 }
 
@@ -175,6 +161,7 @@ function useViewport(shown: Shown, zoom: MapProps['zoom']): Mounted {
     let timer = 0
     const observer = new ResizeObserver(() => {
       created.follow(false)
+      created.revealSelected()
       clearTimeout(timer)
       timer = setTimeout(resize, arrangeAfterMs)
     })

@@ -22,6 +22,7 @@ export interface Viewport extends Zoom {
   readonly isMoved: () => boolean
   /** Pans to an element that is outside the window. */
   readonly reveal: (element: Element) => void
+  readonly revealSelected: () => void
   /** Returns the place on the map of a pointer. */
   readonly pointOf: (event: MouseEvent) => Point
 }
@@ -74,6 +75,11 @@ export function createViewport(frame: HTMLElement, world: HTMLElement, listener:
     const { left, top } = frame.getBoundingClientRect()
     return [x - left, y - top]
   }
+  const reveal = (element: Element): void => {
+    const { x, y, width, height } = element.getBoundingClientRect()
+    const centre = inFrame(x + width / 2, y + height / 2)
+    if (!isInside(centre)) zooming.translateTo(area, ...zoomTransform(frame).invert(centre))
+  }
   return {
     fit,
     isMoved: () => isMoved,
@@ -87,11 +93,8 @@ export function createViewport(frame: HTMLElement, world: HTMLElement, listener:
       const isWhole = isInside(now.apply([left, top])) && isInside(now.apply([right, bottom]))
       if (!isMoved && !(ifHidden && isWhole)) fit()
     },
-    reveal: (element) => {
-      const { x, y, width, height } = element.getBoundingClientRect()
-      const centre = inFrame(x + width / 2, y + height / 2)
-      if (!isInside(centre)) zooming.translateTo(area, ...zoomTransform(frame).invert(centre))
-    },
+    reveal,
+    revealSelected: () => world.querySelectorAll('.selected').forEach(reveal),
     pointOf: ({ clientX, clientY }) => {
       const [x, y] = zoomTransform(frame).invert(inFrame(clientX, clientY))
       return { x, y }

@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { MeshPage } from './mesh/page.tsx'
 import { ProblemsPage } from './problems/page.tsx'
+import { CurrentOutage, useProbe } from '../state/outage.ts'
 import { ChosenPage } from '../state/page.ts'
 import { HostProblems, usePolledProblems } from '../state/problems.ts'
 import { applyTheme } from '../state/theme.ts'
@@ -17,7 +18,8 @@ export function Pages({ violins }: { readonly violins: VNode }): VNode {
   const [page, setPage] = useState(
     pages.find(({ id }) => id === sessionStorage.getItem('page'))?.id ?? 'violins'
   )
-  const problems = usePolledProblems()
+  const outage = useProbe()
+  const problems = usePolledProblems(outage !== null)
   const before = useRef(page)
   useLayoutEffect(applyTheme, [])
   useLayoutEffect(() => {
@@ -30,10 +32,12 @@ export function Pages({ violins }: { readonly violins: VNode }): VNode {
   return (
     <ChosenPage.Provider value={useMemo(() => ({ pages, page, setPage }), [page])}>
       <HostProblems.Provider value={problems}>
-        <div class="page" inert={page !== 'violins'}>
-          {violins}
-        </div>
-        {otherPages.map(({ id, Content }) => id === page && <Content key={id} />)}
+        <CurrentOutage.Provider value={outage}>
+          <div class="page" inert={page !== 'violins'}>
+            {violins}
+          </div>
+          {otherPages.map(({ id, Content }) => id === page && <Content key={id} />)}
+        </CurrentOutage.Provider>
       </HostProblems.Provider>
     </ChosenPage.Provider>
   )

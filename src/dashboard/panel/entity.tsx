@@ -1,13 +1,17 @@
 /** The panel of an entity. */
 import type { VNode } from 'preact'
-import type { ShowEntity } from '#api/results.ts'
+import { useState } from 'preact/hooks'
+import type { Show, ShowEntity } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
 import { quote } from '#core/base/shell.ts'
-import { describeFaults } from '#core/faults/machine-faults.ts'
+import { type ActiveFault, listFaults } from '#core/faults/active.ts'
 import { isMachine } from '#core/spec/drivers.ts'
+import { describeState } from '#core/status/state-words.ts'
 import { endedProgramOf, healthOf, programSummary } from '#picture/summary.ts'
 import { Action } from '../base/action.tsx'
+import { FaultList } from '../base/fault-list.tsx'
 import { Icon, stateIcon } from '../base/icons.tsx'
+import { FaultForm } from './fault-form.tsx'
 import { NicSummary } from './link.tsx'
 import { MachineLog } from './log.tsx'
 import { Go, MoveTo, type PanelProps } from './parts.tsx'
@@ -19,19 +23,20 @@ export function hasConsole({ state, canEnter }: ShowEntity): boolean {
 /** Returns why no console can be opened; empty: one can. */
 export function consoleObstacle(entity: ShowEntity | undefined): string {
   if (entity === undefined) return 'Select a machine to open its console'
-  return hasConsole(entity) ? '' : `${entity.name} is ${entity.state}; only a running machine has a console`
+  return hasConsole(entity)
+    ? ''
+    : `${entity.name} ${describeState(entity.state)}; only a running machine has a console`
 }
 
 export function EntityPanel(props: PanelProps & { readonly entity: ShowEntity }): VNode {
   const { show, entity, select, actions, obstacle } = props
   const { name, host, hosts, state, reason, warnings = [] } = entity
-  const others = show.hosts.filter((one) => one !== host && !show.stale.includes(one))
   const next = hosts.filter((one) => one !== host)
   return (
     <>
       <h2>{name}</h2>
       <p class={`state ${healthOf({ state })}`}>
-        <Icon name={stateIcon({ state })} /> {state === 'running' ? 'Runs' : `Is ${state}`}
+        <Icon name={stateIcon({ state })} /> {state.replace(/^./, (first) => first.toUpperCase())}
         {host !== null && (
           <>
             {' on '}
@@ -40,7 +45,7 @@ export function EntityPanel(props: PanelProps & { readonly entity: ShowEntity })
         )}
       </p>
       {reason !== '' && <p class="reason">{reason}</p>}
-      <Faults entity={entity} />
+      <FaultList faults={faultsOf(show, entity)} healing={{ obstacle, heal: actions.heal }} />
       {warnings.map((warning) => (
         <p key={warning} class="reason broken">
           {warning}
@@ -51,35 +56,7 @@ export function EntityPanel(props: PanelProps & { readonly entity: ShowEntity })
         <p class="dim">{`If its host fails: ${next.join(', then ')}`}</p>
       )}
       {isMachine(entity) && <Facts entity={entity} />}
-      <div class="actions">
-        <Action
-          class="main"
-          obstacle={obstacle || consoleObstacle(entity)}
-          onClick={() => actions.openConsole(name)}
-        >
-          <Icon name="console" /> Console
-        </Action>
-        {state === 'stopped' ? (
-          <Action obstacle={obstacle} onClick={() => actions.power(name, true)}>
-            Start
-          </Action>
-        ) : (
-          <>
-            <Action obstacle={obstacle} onClick={() => actions.power(name, false)}>
-              Stop
-            </Action>
-            <Action obstacle={obstacle} onClick={() => actions.restart(name)}>
-              Restart
-            </Action>
-          </>
-        )}
-        <MoveTo
-          title={`Move ${name} to another host`}
-          hosts={others}
-          obstacle={obstacle}
-          move={(to) => actions.move(name, to)}
-        />
-      </div>
+      <EntityActions {...props} />
       {isMachine(entity) && obstacle === '' && hasConsole(entity) && (
         // An open session would keep a failed machine from starting again.
         <MachineLog violin={show.id} entity={name} follow={state !== 'failed'} />
@@ -91,8 +68,54 @@ export function EntityPanel(props: PanelProps & { readonly entity: ShowEntity })
   )
 }
 
+function EntityActions({
+  show,
+  entity,
+  actions,
+  obstacle
+}: PanelProps & { readonly entity: ShowEntity }): VNode {
+  const { name, host, state } = entity
+  const [isInjecting, setInjecting] = useState(false)
+  const isStopped = state === 'stopped'
+  return (
+    <>
+      <div class="actions">
+        <Action
+          class="main"
+          obstacle={obstacle || consoleObstacle(entity)}
+          onClick={() => actions.openConsole(name)}
+        >
+          <Icon name="console" /> Console
+        </Action>
+        <Action obstacle={obstacle} onClick={() => actions.power(name, isStopped)}>
+          {isStopped ? 'Start' : 'Stop'}
+        </Action>
+        {!isStopped && (
+          <Action obstacle={obstacle} onClick={() => actions.restart(name)}>
+            Restart
+          </Action>
+        )}
+        <MoveTo
+          title={`Move ${name} to another host`}
+          hosts={show.hosts.filter((one) => one !== host && !show.stale.includes(one))}
+          obstacle={obstacle}
+          move={(to) => actions.move(name, to)}
+        />
+        <Action
+          aria-expanded={isInjecting}
+          obstacle={!isInjecting && obstacle}
+          onClick={() => setInjecting(!isInjecting)}
+        >
+          Fault…
+        </Action>
+      </div>
+      {isInjecting && <FaultForm entity={name} obstacle={obstacle} inject={actions.inject} />}
+    </>
+  )
+}
+
 function Facts({ entity }: { readonly entity: ShowEntity }): VNode {
-  const { program, command, image, memoryMiB } = entity
+  const { program, command, image, memoryMiB, volumes = [] } = entity
   const words = command?.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : quote(word)))
   return (
     <dl class="facts">
@@ -105,6 +128,14 @@ function Facts({ entity }: { readonly entity: ShowEntity }): VNode {
       {program !== undefined && (
         <dd class={endedProgramOf(entity) === null ? '' : healthOf(entity)}>{programSummary(program)}</dd>
       )}
+      {program?.health !== undefined && (
+        <>
+          <dt>Health</dt>
+          <dd class={program.health === 'unhealthy' ? 'broken' : ''}>
+            {[program.health, printable(program.checkOutput ?? '')].filter(Boolean).join(': ')}
+          </dd>
+        </>
+      )}
       <dt>Image</dt>
       <dd>{printable(image)}</dd>
       {memoryMiB !== undefined && (
@@ -113,18 +144,17 @@ function Facts({ entity }: { readonly entity: ShowEntity }): VNode {
           <dd>{`${memoryMiB} MiB`}</dd>
         </>
       )}
+      {volumes.length > 0 && <dt>Volumes</dt>}
+      {volumes.map(({ name, path }) => (
+        <dd key={path}>{printable(`${name} at ${path}`)}</dd>
+      ))}
     </dl>
   )
 }
 
-function Faults({ entity }: { readonly entity: ShowEntity }): VNode {
-  return (
-    <>
-      {describeFaults(entity.name, entity.faults).map((fault) => (
-        <p key={fault} class="reason">
-          <Icon name="fault" /> Injected fault: {fault}
-        </p>
-      ))}
-    </>
-  )
+/** Returns the faults of an entity, and the partitions and delays that name it or one of its vLANs. */
+function faultsOf({ faults = [] }: Show, entity: ShowEntity): ActiveFault[] {
+  const names = new Set([entity.name, ...entity.nics.map(({ lan }) => lan)])
+  const rules = faults.filter(({ from, to }) => [...from, ...to].some((name) => names.has(name)))
+  return listFaults({ faults: rules, entities: [entity] })
 }

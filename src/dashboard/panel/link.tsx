@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import type { Show, ShowEntity } from '#api/results.ts'
 import { describeLink, isCut } from '#picture/conditions.ts'
 import { Action } from '../base/action.tsx'
+import { focusNext } from '../base/focus.ts'
 import { Conditions, SameCommands } from './conditions.tsx'
 import { CaptureButton, Curve, Go, type PanelProps } from './parts.tsx'
 
@@ -97,6 +98,10 @@ export function NicSummary(props: EndProps): VNode {
   const { nic } = end
   const id = idOf(end)
   const ends = endsOf(show, id)
+  const openConditions = (): void => {
+    focusNext('.panel .conditions button')
+    select({ kind: 'link', name: id })
+  }
   return (
     <section class="nic" aria-label={id}>
       <h3>
@@ -116,7 +121,7 @@ export function NicSummary(props: EndProps): VNode {
       })}
       <div class="actions">
         <CutButtons {...props} ends={ends} />
-        <button onClick={() => select({ kind: 'link', name: id })}>Conditions…</button>
+        <button onClick={openConditions}>Conditions…</button>
       </div>
     </section>
   )

@@ -10,6 +10,9 @@ const reopenMs = 2_000
 /** The log follows new lines while it is scrolled to within this distance of its end, pixels. */
 const endDistance = 8
 
+/** The sequences that set colours in a terminal. All other control characters are shown escaped. */
+const colourCodes = /\p{Cc}\[[\d;:]*m/gu
+
 interface LogProps {
   readonly violin: string
   readonly entity: string
@@ -31,7 +34,11 @@ export function MachineLog(props: LogProps): VNode {
     <>
       {error !== '' && <p class="reason dim">{error}</p>}
       <pre ref={box} class="log" tabIndex={0} aria-label={`Log of ${props.entity}`} onScroll={onScroll}>
-        {text === '' ? <span class="dim">Nothing printed yet</span> : printableLines(text ?? '')}
+        {text === '' ? (
+          <span class="dim">Nothing printed yet</span>
+        ) : (
+          printableLines((text ?? '').replaceAll(colourCodes, ''))
+        )}
       </pre>
     </>
   )

@@ -117,7 +117,7 @@ export function Curve({ values }: { readonly values: readonly number[] }): VNode
       <svg viewBox={`0 0 ${curve.width} ${curve.height}`} preserveAspectRatio="none" aria-hidden="true">
         <polyline points={points.join(' ')} />
       </svg>
-      <span>{formatRate(values.at(-1)) || 'idle'}</span>
+      <span>{values.length > 0 && (formatRate(values.at(-1)) || 'idle')}</span>
     </div>
   )
 }

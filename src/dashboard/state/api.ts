@@ -4,7 +4,17 @@ import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 
 type Request<M extends keyof Service> = Parameters<Service[M]>[0]
-type Unary = 'about' | 'problems' | 'hosts' | 'list' | 'stats' | 'link' | 'power' | 'migrate' | MeshMethod
+type Unary =
+  | 'about'
+  | 'problems'
+  | 'hosts'
+  | 'list'
+  | 'stats'
+  | 'link'
+  | 'heal'
+  | 'power'
+  | 'migrate'
+  | MeshMethod
 type MeshMethod = 'connections' | 'invite' | 'invites' | 'revoke' | 'networks' | 'network'
 type Streamed = 'watch' | 'events' | 'move'
 type Row<M extends Streamed> = ReturnType<Service[M]> extends AsyncIterable<infer R> ? R : never
@@ -23,7 +33,7 @@ export class NoAccessError extends Error {
 }
 
 export class NoAnswerError extends Error {
-  override readonly message = 'violin ui does not answer: start it again'
+  override readonly message = 'violin ui does not answer; start it again, and open its new address'
 }
 
 /** Removes the secret from the address, so that it is neither displayed nor copied. Empty: the address has none. */
@@ -50,9 +60,10 @@ export async function openWindow(): Promise<void> {
 
 export async function ask<M extends Unary | 'trace'>(
   method: M,
-  request: Request<M>
+  request: Request<M>,
+  signal?: AbortSignal
 ): Promise<Awaited<ReturnType<Service[M]>>> {
-  return (await answerOf(`api/${method}`, request)) as Awaited<ReturnType<Service[M]>>
+  return (await answerOf(`api/${method}`, request, signal)) as Awaited<ReturnType<Service[M]>>
 }
 
 export function follow<M extends Streamed>(
@@ -74,8 +85,8 @@ export function applyTopology(request: EditRequest): AsyncIterable<Progress> {
   return rowsOf('topology/apply', request)
 }
 
-export async function answerOf(path: string, request: unknown): Promise<unknown> {
-  const response = await post(path, request)
+export async function answerOf(path: string, request: unknown, signal?: AbortSignal): Promise<unknown> {
+  const response = await post(path, request, signal)
   return unwrap((await response.json()) as Envelope).ok
 }
 
@@ -89,8 +100,8 @@ async function* rowsOf<R>(
   const reader = (response.body as ReadableStream<Uint8Array>).getReader()
   let rest = ''
   for (;;) {
-    const { done, value } = await reader.read()
-    if (done) throw new Error('the daemon stopped')
+    const { done, value } = await reader.read().catch(() => ({ done: true, value: undefined }))
+    if (done) throw new Error('the connection to the daemon has ended')
     const lines = (rest + decoder.decode(value, { stream: true })).split('\n')
     rest = lines.pop() ?? ''
     for (const line of lines) {

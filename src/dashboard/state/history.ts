@@ -1,4 +1,4 @@
-/** Stores the past states of a VIOLIN in order, for the list of events and their replay. */
+/** Stores the past states of a VIOLIN in order, so that an event can show the state of its time. */
 import { applyWatchRow } from '#api/changes.ts'
 import type { ChangeEvent, Show, WatchRow } from '#api/results.ts'
 import { nothingReserved, reserve, type Reserved } from '#picture/layout.ts'
@@ -13,6 +13,8 @@ export interface Moment {
   readonly show: Show
   /** Changes that led to this state; empty for the first state. */
   readonly events: readonly ChangeEvent[]
+  /** It is the first state of a connection. */
+  readonly followsGap: boolean
 }
 
 export interface History {
@@ -22,9 +24,14 @@ export interface History {
 
 export const emptyHistory: History = { moments: [], reserved: nothingReserved }
 
-export function addRow({ moments, reserved }: History, row: WatchRow, nowMs: number): History {
+export function addRow(
+  { moments, reserved }: History,
+  row: WatchRow,
+  nowMs: number,
+  followsGap: boolean
+): History {
   const show = applyWatchRow(moments.at(-1)?.show ?? null, row)
-  const moment = { at: row.at, receivedMs: nowMs, show, events: row.events }
+  const moment = { at: row.at, receivedMs: nowMs, show, events: row.events, followsGap }
   const isRelayout = row.kind === 'state' || row.events.some(({ kind }) => kind === 'move')
   return {
     moments: [...moments.slice(1 - maxMoments), moment],

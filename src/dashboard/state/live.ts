@@ -1,8 +1,7 @@
 /** Keeps the page's data current: the state of the chosen VIOLIN, its counters, the hosts and the list of VIOLINs. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { EventRow, HostRow, ListRow, Stats } from '#api/results.ts'
+import type { HostRow, ListRow, Stats, WatchRow } from '#api/results.ts'
 import { ask, follow, NoAccessError } from './api.ts'
-import { type EarlierEvent, earlierEvents } from './earlier.ts'
 import { addRow, emptyHistory, type History } from './history.ts'
 import { askHosts } from './hosts.ts'
 import { addRates, type Rates } from '#picture/rates.ts'
@@ -15,8 +14,6 @@ const listEveryMs = 5_000
 
 export interface Live {
   readonly history: History
-  /** Events before the page was opened. */
-  readonly earlier: readonly EarlierEvent[]
   readonly rates: Rates
   /** The present shortcuts; null: they are not known. */
   readonly shortcuts: readonly Shortcut[] | null
@@ -25,46 +22,38 @@ export interface Live {
   readonly hosts: readonly HostRow[]
   /** Null: not known yet. */
   readonly violins: readonly ListRow[] | null
-  /** Why the data is outdated; empty: the data is current. */
+  /** Why the state of the VIOLIN is outdated; empty: it is current. */
   readonly problem: string
-  readonly hasAccess: boolean
   /** Reads the list of VIOLINs at once. */
   readonly refresh: () => Promise<void>
 }
 
 export function useLive(violin: string | null): Live {
   const [history, setHistory] = useState(emptyHistory)
-  const earlier = useEarlier(violin, history.moments[0]?.at ?? null)
   const { rates, shortcuts, behind } = useCounters(violin)
   const [hosts, setHosts] = useState<readonly HostRow[]>([])
   const [violins, setViolins] = useState<readonly ListRow[] | null>(null)
   const [problem, setProblem] = useState('')
-  const [hasAccess, setAccess] = useState(true)
-  const failed = (error: unknown): void => {
-    if (error instanceof NoAccessError) setAccess(false)
-    else setProblem(error instanceof Error ? error.message : String(error))
-  }
+  const failed = (error: unknown): void => setProblem((error as Error).message)
   useEffect(() => {
     setHistory(emptyHistory)
+    setProblem('')
     if (violin === null) return
     const cancellation = new AbortController()
     void watch(violin, cancellation.signal, {
-      row: (row) => {
+      row: (row, isFirst) => {
         setProblem('')
-        setHistory((before) => addRow(before, row, Date.now()))
+        setHistory((before) => addRow(before, row, Date.now(), isFirst))
       },
       failed
     })
     return () => cancellation.abort()
   }, [violin])
   useRepeated(hostsEveryMs, null, async () => setHosts(await askHosts()))
-  const list = async (): Promise<void> => {
-    setViolins(await ask('list', {}))
-    if (violin === null) setProblem('')
-  }
-  useRepeated(listEveryMs, null, list, failed)
-  const refresh = (): Promise<void> => list().catch(failed)
-  return { history, earlier, rates, shortcuts, behind, hosts, violins, problem, hasAccess, refresh }
+  // A failure of this request is an outage, which outage.ts reports.
+  const refresh = (): Promise<void> => ask('list', {}).then(setViolins, () => undefined)
+  useRepeated(listEveryMs, null, refresh)
+  return { history, rates, shortcuts, behind, hosts, violins, problem, refresh }
 }
 
 /** Returns the rates and shortcuts of a VIOLIN. They change with its traffic, so `watch` does not report them. */
@@ -73,12 +62,13 @@ function useCounters(violin: string | null): Pick<Live, 'rates' | 'shortcuts' | 
   const [shortcuts, setShortcuts] = useState<Live['shortcuts']>(null)
   const [behind, setBehind] = useState('')
   const stats = useRef<Stats | null>(null)
-  useEffect(() => {
+  const forget = (): void => {
     setRates(new Map())
     setShortcuts(null)
     setBehind('')
     stats.current = null
-  }, [violin])
+  }
+  useEffect(forget, [violin])
   const update = async (): Promise<void> => {
     if (violin === null) return
     const next = await ask('stats', { name: violin })
@@ -90,41 +80,22 @@ function useCounters(violin: string | null): Pick<Live, 'rates' | 'shortcuts' | 
     // An equal list keeps its identity, so that the picture is not drawn again.
     setShortcuts((known) => (JSON.stringify(known) === JSON.stringify(found) ? known : found))
   }
-  useRepeated(statsEveryMs, violin, update, () => setShortcuts(null))
+  useRepeated(statsEveryMs, violin, update, forget)
   return { rates, shortcuts, behind }
-}
-
-/** Returns the events of a VIOLIN before its first state arrived at `openedAt`. */
-function useEarlier(violin: string | null, openedAt: string | null): readonly EarlierEvent[] {
-  const [earlier, setEarlier] = useState<readonly EarlierEvent[]>([])
-  const isOpen = openedAt !== null
-  useEffect(() => {
-    setEarlier([])
-    if (violin === null || openedAt === null) return
-    const cancellation = new AbortController()
-    const read = async (): Promise<void> => {
-      const rows: EventRow[] = []
-      for await (const row of follow('events', { follow: false, violin }, cancellation.signal)) rows.push(row)
-      setEarlier(earlierEvents(rows, openedAt))
-    }
-    // Without them, the list begins with the first event that the page sees.
-    read().catch(() => undefined)
-    return () => cancellation.abort()
-  }, [violin, isOpen])
-  return earlier
 }
 
 async function watch(
   violin: string,
   signal: AbortSignal,
   to: {
-    readonly row: (row: Parameters<typeof addRow>[1]) => void
+    readonly row: (row: WatchRow, isFirst: boolean) => void
     readonly failed: (error: unknown) => void
   }
 ): Promise<void> {
   while (!signal.aborted) {
     try {
-      for await (const row of follow('watch', { name: violin }, signal)) to.row(row)
+      let rows = 0
+      for await (const row of follow('watch', { name: violin }, signal)) to.row(row, ++rows === 1)
       to.failed(new Error('this VIOLIN was deleted'))
       return
     } catch (error: unknown) {

@@ -17,8 +17,9 @@ export const HostProblems: Context<Polled<readonly Problem[]>> = createContext<P
   refresh: () => Promise.resolve()
 })
 
-export function usePolledProblems(): Polled<readonly Problem[]> {
-  return usePolled(async () => (await ask('problems', {})).problems, everyMs)
+/** Also reads them at once when an outage ends. */
+export function usePolledProblems(hasOutage: boolean): Polled<readonly Problem[]> {
+  return usePolled(async () => (await ask('problems', {})).problems, everyMs, String(hasOutage))
 }
 
 /** Reads the problems again when a program of the VIOLIN ends or runs again after an end, and when a fault changes. */

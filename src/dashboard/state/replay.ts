@@ -1,65 +1,59 @@
-/** Moves through the stored events, by single steps or as a replay. */
+/** Moves through the events whose state is known, by single steps or as a replay. */
 import { useEffect, useRef, useState } from 'preact/hooks'
+import type { ShownEvent } from './events.ts'
 import type { Moment } from './history.ts'
-import { describeMoment } from './story.ts'
 
 /** Pause between two events of a replay. */
 const replayStepMs = 1_400
 
 export interface Past {
-  /** The shown event; null: the present. */
+  /** Null: the present. */
+  readonly chosen: ShownEvent | null
+  /** The state of the chosen event. */
   readonly past: Moment | null
-  readonly choose: (moment: Moment | null) => void
-  readonly replay: () => void
+  readonly choose: (event: ShownEvent | null) => void
+  /** Null: no event has a known state. */
+  readonly replay: (() => void) | null
   /** Handlers by key. */
   readonly keys: Readonly<Record<string, () => void>>
 }
 
-export function usePast(moments: readonly Moment[]): Past {
-  const [past, setPast] = useState<Moment | null>(null)
-  const { start, stop } = useReplay(moments, setPast)
-  const choose = (moment: Moment | null): void => {
+export function usePast(events: readonly ShownEvent[]): Past {
+  const [chosen, setChosen] = useState<ShownEvent | null>(null)
+  const known = events.filter(({ moment }) => moment !== null)
+  const timer = useRef(0)
+  const stop = (): void => clearInterval(timer.current)
+  useEffect(() => stop, [])
+  const choose = (event: ShownEvent | null): void => {
     stop()
-    setPast(moment)
+    setChosen(event)
+  }
+  const replay = (): void => {
+    stop()
+    const queue = known.filter(({ moment }, index) => moment !== known[index - 1]?.moment)
+    const next = (): void => {
+      const event = queue.shift() ?? null
+      setChosen(event)
+      if (event === null) stop()
+    }
+    next()
+    timer.current = setInterval(next, replayStepMs) as unknown as number
   }
   return {
-    past,
+    chosen,
+    past: chosen?.moment ?? null,
     choose,
-    replay: start,
+    replay: known.length === 0 ? null : replay,
     keys: {
-      '[': () => choose(neighbour(moments, past, -1)),
-      ']': () => choose(neighbour(moments, past, 1)),
+      '[': () => choose(neighbour(known, chosen, -1)),
+      ']': () => choose(neighbour(known, chosen, 1)),
       l: () => choose(null)
     }
   }
 }
 
 /** Returns the previous or next event; null: the present. */
-function neighbour(moments: readonly Moment[], past: Moment | null, by: number): Moment | null {
-  const shown = moments.filter((moment) => describeMoment(moment) !== null)
-  const index = past === null ? shown.length : shown.indexOf(past)
-  return shown[Math.max(0, index + by)] ?? null
-}
-
-function useReplay(
-  moments: readonly Moment[],
-  show: (moment: Moment | null) => void
-): { readonly start: () => void; readonly stop: () => void } {
-  const timer = useRef(0)
-  const stop = (): void => clearInterval(timer.current)
-  useEffect(() => stop, [])
-  return {
-    stop,
-    start: () => {
-      stop()
-      const queue = moments.filter((moment) => describeMoment(moment) !== null)
-      const next = (): void => {
-        const moment = queue.shift() ?? null
-        show(moment)
-        if (moment === null) stop()
-      }
-      next()
-      timer.current = setInterval(next, replayStepMs) as unknown as number
-    }
-  }
+function neighbour(events: readonly ShownEvent[], chosen: ShownEvent | null, by: number): ShownEvent | null {
+  const index = chosen === null ? events.length : events.findIndex(({ id }) => id === chosen.id)
+  return events[Math.max(0, index + by)] ?? null
 }

@@ -15,6 +15,12 @@ export interface Window {
   readonly theme?: 'light' | 'dark'
 }
 
+/** A laptop and a phone. */
+export const windows: readonly Window[] = [
+  { width: 1280, height: 800 },
+  { width: 390, height: 844 }
+]
+
 /** Starts Chromium; it asks for nothing on the Internet. */
 export async function openBrowser(stack: AsyncDisposableStack): Promise<Browser> {
   const browser = await chromium.launch({

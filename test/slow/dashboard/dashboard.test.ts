@@ -82,11 +82,11 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     await page.waitForSelector('[data-entity="bob"].broken')
     daemon.change(switched as typeof campus)
     await page.waitForSelector('.trail', { state: 'attached' })
-    await page.waitForSelector('.event >> text=washington switches core, servers')
+    await page.waitForSelector('.event >> text=washington is the active vSwitch of servers')
     daemon.change(booting as typeof campus)
     daemon.change(running as typeof campus)
     await page.waitForSelector('.summary >> text=All 12 machines run')
-    await page.click('.event >> text=chicago does not answer >> nth=-1')
+    await page.click('.event >> text=chicago does not answer >> nth=5')
     await page.waitForSelector('[data-entity="bob"].broken')
     await page.click('text=Back to live')
     await page.waitForSelector('[data-entity="bob"].good')
@@ -115,8 +115,7 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     daemon.change(campusFailover()[0] as typeof campus)
     await page.waitForSelector('.column.silent', { state: 'attached' })
     daemon.change(campus)
-    await page.waitForSelector('.event >> text=chicago answers again')
-    await page.click('.event >> text=chicago does not answer')
+    await page.click('.event:not([aria-disabled]) >> text=chicago does not answer')
     await page.waitForSelector('.ways >> text=The shortcuts at this time are not known')
     assert.equal(await page.locator('.shortcut').count(), 0)
     await page.click('text=Back to live')
@@ -128,59 +127,11 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     daemon.change(campus)
   })
 
-  it('begins the events with those before the page was opened', async () => {
+  it('lists the events before the page was opened, but shows no state for them', async () => {
     const { page } = await open()
-    await page.waitForSelector('.event[aria-disabled] >> text=version 1')
-    assert.deepEqual(await page.locator('.event[aria-disabled] b').allTextContents(), [
-      'version 1',
-      'chicago switches core'
-    ])
-  })
-
-  it('lists the loss and the return of a host once, and no vSwitch on "nobody"', async (t) => {
-    const reports = [
-      ['vswitch', 'nobody is the active vSwitch of core (term 4)'],
-      ['vswitch', 'core has no active vSwitch'],
-      ['host-lost', 'seattle is down: no contact'],
-      ['host-lost', 'seattle is down: reported by purdue'],
-      // This host was only suspected.
-      ['host-back', 'chicago is up: it answers'],
-      ['host-back', 'seattle is up: it answers'],
-      ['host-back', 'seattle is up: it answers']
-    ] as const
-    t.mock.method(daemon, 'events', async function* () {
-      for (const [kind, text] of reports)
-        yield { at: '2020-01-01T00:00:00Z', kind, violin: 'campus', text, host: 'purdue' }
-    })
-    const { page } = await open()
-    await page.waitForSelector('.event[aria-disabled]')
-    assert.deepEqual(await page.locator('.event[aria-disabled] b').allTextContents(), [
-      'seattle does not answer',
-      'seattle answers again'
-    ])
-  })
-
-  it('lists a vSwitch again after a restart of all hosts, but not when another host returns', async (t) => {
-    const reports = [
-      ['00:00', 'chicago'],
-      ['00:00', 'purdue'],
-      // Seattle returns, and learns of the vSwitch.
-      ['01:00', 'seattle'],
-      // All hosts have restarted.
-      ['02:00', 'purdue'],
-      ['02:00', 'chicago']
-    ] as const
-    const text = 'chicago is the active vSwitch of core'
-    t.mock.method(daemon, 'events', async function* () {
-      for (const [time, host] of reports)
-        yield { at: `2020-01-01T${time}:00Z`, kind: 'vswitch', violin: 'campus', text, host }
-    })
-    const { page } = await open()
-    await page.waitForSelector('.event[aria-disabled]')
-    assert.deepEqual(await page.locator('.event[aria-disabled] b').allTextContents(), [
-      'chicago switches core',
-      'chicago switches core'
-    ])
+    await page.waitForSelector('.event')
+    const titles = await page.locator('.event[aria-disabled] b').allTextContents()
+    assert.deepEqual(titles.slice(0, 2), ['version 1', 'chicago is the active vSwitch of core (term 1)'])
   })
 
   it('names no standby and no term with one host', async (t) => {

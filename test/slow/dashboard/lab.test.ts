@@ -83,7 +83,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
       (await show(lab.host('p1'), 'net')).entities.find(({ name }) => name === 'a')?.nics[0]?.link['delay']
     await until('a delay', delay, (text) => text === '20ms')
     await page.click('text=What happened')
-    await page.waitForSelector('.event >> text=Link of a:eth0')
+    await page.waitForSelector('.event >> text=sets a:eth0 (delay 20ms)')
     assert.deepEqual(errors, [])
   })
 
@@ -290,7 +290,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     await until('the loss of s1', events, (rows) => rows.some(({ kind }) => kind === 'host-lost'))
     assert.doesNotMatch(JSON.stringify(await events()), /nobody is/)
     await page.reload()
-    await page.waitForSelector('.event[aria-disabled] >> text=s1 does not answer')
+    await page.waitForSelector('.event[aria-disabled] >> text=s1 is down')
   })
 
   it('creates and withdraws invites, and revokes a member', async () => {

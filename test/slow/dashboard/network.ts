@@ -1,5 +1,6 @@
 /** Networks for tests and pictures of the dashboard, and a daemon in memory that reports them. */
-import { watchRow } from '#api/changes.ts'
+import { cancellable } from '#api/cancellable.ts'
+import { describeChange, watchRow } from '#api/changes.ts'
 import type { EventRow, HostRow, Show, ShowEntity, ShowLan, ShowPath, Stats, WatchRow } from '#api/results.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { createMemoryService, type MemoryService } from '../../api/memory-service.ts'
@@ -215,6 +216,18 @@ async function finished(rows: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of rows);
 }
 
+/** Returns the events that a daemon would log for a change. */
+function eventsOf(before: Show, after: Show): EventRow[] {
+  const at = new Date().toISOString()
+  return (watchRow(before, after, at)?.events ?? []).flatMap((event) => {
+    const host = event.to === 'silent' ? 'host-lost' : 'host-back'
+    const kind = { host, vswitch: 'vswitch', link: 'changed' }[event.kind as string]
+    return kind === undefined
+      ? []
+      : { at, kind, violin: after.name, text: describeChange(event), host: after.owner }
+  })
+}
+
 export interface ScriptedDaemon extends MemoryService {
   /** Reports the next state to every page. */
   change(show: Show): void
@@ -233,6 +246,7 @@ export function scriptedDaemon(first: readonly Show[]): ScriptedDaemon {
     return show
   }
   const startedAt = Date.now()
+  const logged: EventRow[] = []
   const openSession = memory.session.bind(memory)
   const readTopology = memory.topology.bind(memory)
   const applied = Promise.all(
@@ -246,6 +260,7 @@ export function scriptedDaemon(first: readonly Show[]): ScriptedDaemon {
       return openSession('entity' in request ? { ...request, violin: 'shell', entity: 'vhost' } : request)
     },
     change: (show: Show): void => {
+      logged.push(...eventsOf(shows.get(show.id) ?? show, show))
       shows.set(show.id, show)
       for (const wake of waiting) wake()
     },
@@ -282,7 +297,7 @@ export function scriptedDaemon(first: readonly Show[]): ScriptedDaemon {
       await applied
       return readTopology({ name: current(name).name })
     },
-    /** What the hosts logged before the page was opened; each of them reports the vSwitch. */
+    /** Each host reports the first vSwitch. */
     events: async function* ({ violin }: { readonly violin?: string }): AsyncGenerator<EventRow, void, void> {
       if (violin === undefined) return
       const { name, owner, hosts, lans } = current(violin)
@@ -294,7 +309,6 @@ export function scriptedDaemon(first: readonly Show[]): ScriptedDaemon {
         host
       })
       yield event(95, 'created', 'version 1')
-      yield event(95, 'not-told', 'seattle did not get the version')
       const [lan] = lans
       for (const host of hosts)
         yield event(
@@ -303,18 +317,23 @@ export function scriptedDaemon(first: readonly Show[]): ScriptedDaemon {
           `${lan?.vswitch.active} is the active vSwitch of ${lan?.name} (term 1)`,
           host
         )
+      yield* logged.filter((row) => row.violin === name)
     },
     show: async ({ name }: { readonly name: string }) => current(name),
-    async *watch({ name }: { readonly name: string }): AsyncGenerator<WatchRow, void, void> {
-      let before: Show | null = null
-      for (;;) {
-        const next = current(name)
-        const row = watchRow(before, next, new Date().toISOString())
-        before = next
-        if (row !== null) yield row
-        await new Promise<void>((resolve) => waiting.add(resolve))
-      }
-    },
+    watch: ({ name }: { readonly name: string }) =>
+      cancellable(async function* ({ signal }): AsyncGenerator<WatchRow, void, void> {
+        let before: Show | null = null
+        while (!signal.aborted) {
+          const { promise: changed, resolve } = Promise.withResolvers<void>()
+          waiting.add(resolve)
+          signal.onabort = () => resolve()
+          const next = current(name)
+          const row = watchRow(before, next, new Date().toISOString())
+          before = next
+          if (row !== null) yield row
+          await changed
+        }
+      }),
     stats: async ({ name }: { readonly name: string }): Promise<Stats> => {
       const seconds = (Date.now() - startedAt) / 1_000
       const { lans, entities } = current(name)

@@ -61,6 +61,17 @@ test('a fault shows in the panel and on the map, and is no failure', async () =>
   assert.equal(await page.locator('.node.broken').count(), 0)
 })
 
+test('the health of a program shows in the header, on the map and in the panel', async () => {
+  const program = { state: 'running', exitStatus: null, restarts: 0 } as const
+  const daemon = scriptedDaemon([withProgram({ ...program, health: 'starting', isPending: true })])
+  const page = await openPanel((await openDashboard(daemon, stack)).address, 'r1')
+  assert.equal(await page.innerText('.summary'), 'r1 starts its health check has not passed yet')
+  daemon.change(withProgram({ ...program, health: 'unhealthy', checkOutput: 'connection refused' }))
+  await page.waitForSelector('.summary.broken >> text=r1 is unhealthy')
+  assert.equal(await page.locator('.node.broken[data-entity="r1"] .badge').count(), 1)
+  assert.match(await page.innerText('.facts'), /Health\s+unhealthy: connection refused/)
+})
+
 test('partitions and delays show on the map and in the summary, until they end', async () => {
   const faults = [
     { from: ['r1', 'r2'], to: ['r3', 'r4'] },
@@ -72,7 +83,7 @@ test('partitions and delays show on the map and in the summary, until they end',
   daemon.change({ ...ring, faults })
   assert.equal(
     await page.innerText('.map .faults'),
-    'partition between r1,r2 and r3,r4\ndelay 40ms from r1 to r2'
+    'partition between r1,r2 and r3,r4\nHeal\ndelay 40ms from r1 to r2\nHeal'
   )
   assert.match(await page.innerText('header'), /partition between r1,r2 and r3,r4, and 1 more fault/)
   daemon.change(ring)
@@ -93,7 +104,7 @@ test('the log of a virtual machine is live text, and continues after a restart',
   const topology = `name: app
 lans: { lan: { subnet: 10.0.0.0/24 } }
 hosts:
-  a: { lan: lan, driver: uml, on: p2, run: "printf '<img src=x>\\\\033[2J started\\\\n'" }
+  a: { lan: lan, driver: uml, on: p2, run: "printf '<img src=x>\\\\033[2J \\\\033[1;32mstarted\\\\033[0m\\\\n'" }
 `
   await apply(home, topology)
   const sh = (script: string): Promise<string> => inside(home, 'app/a', 'sh', '-c', script)

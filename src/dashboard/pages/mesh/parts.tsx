@@ -1,15 +1,18 @@
 /** Small parts that the sections of the mesh page share. */
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
+import { useContext, useState } from 'preact/hooks'
 import type { HostRow } from '#api/results.ts'
 import { formatAgo } from '#core/base/duration.ts'
 import { printable } from '#core/base/printable.ts'
+import { CurrentOutage } from '../../state/outage.ts'
 
 /** Rows that a table shows at first, and adds with each *Show more*. */
 const rowsAtOnce = 50
 
 export function Problem({ text }: { readonly text: string }): VNode | null {
-  return text === '' ? null : (
+  // The header names the cause of an outage once for all sections.
+  const outage = useContext(CurrentOutage)
+  return text === '' || text === outage?.cause ? null : (
     <p class="problem" role="alert">
       {printable(text)}
     </p>

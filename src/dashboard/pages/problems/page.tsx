@@ -4,18 +4,20 @@ import { useContext, useEffect } from 'preact/hooks'
 import { printable } from '#core/base/printable.ts'
 import type { Problem } from '#core/status/problems/problem.ts'
 import { PageHeader } from '../../components/header.tsx'
+import { CurrentOutage } from '../../state/outage.ts'
 import { usePageTitle } from '../../state/page.ts'
 import { HostProblems } from '../../state/problems.ts'
 
 export function ProblemsPage(): VNode {
   const { value: problems, problem: failure, refresh } = useContext(HostProblems)
+  const outage = useContext(CurrentOutage)
   usePageTitle('Problems')
   useEffect(() => void refresh(), [])
   return (
     <div class="page problems">
       <PageHeader />
       <main>
-        {failure !== '' && (
+        {failure !== '' && outage === null && (
           <p class="broken" role="alert">
             {printable(failure)}
           </p>

@@ -4,39 +4,36 @@ import { Action } from '../../base/action.tsx'
 import type { Dock } from '../../dock/dock.ts'
 import { Panes } from '../../dock/panes.tsx'
 import { Tabs } from '../../dock/tabs.tsx'
-import type { EarlierEvent } from '../../state/earlier.ts'
-import type { Moment } from '../../state/history.ts'
+import type { Message } from '../../state/actions.ts'
+import type { Events } from '../../state/events.ts'
+import type { Past } from '../../state/replay.ts'
 import { Icon } from '../../base/icons.tsx'
-import { formatTime, Timeline } from './timeline.tsx'
+import { formatTime } from '../../base/time.ts'
+import { Timeline } from './timeline.tsx'
 
-interface FooterProps {
+interface FooterProps extends Past {
   readonly violin: string
-  readonly message: string
+  readonly message: Message
   /** Empty: none. */
   readonly warning: string
-  readonly earlier: readonly EarlierEvent[]
-  readonly moments: readonly Moment[]
-  /** The chosen event; null: the present. */
-  readonly past: Moment | null
-  readonly choose: (moment: Moment | null) => void
-  readonly replay: () => void
+  readonly events: Events
   readonly dock: Dock
 }
 
 export function Footer(props: FooterProps): VNode {
-  const { violin, message, warning, earlier, moments, past, choose, replay, dock } = props
+  const { violin, message, warning, events, chosen, past, choose, replay, dock } = props
   return (
     <footer>
       {warning !== '' && <p class="behind">{warning}</p>}
       <div class="tabs">
         <Tabs dock={dock} first="What happened" label="Events, consoles and captures" />
-        <span class="message" role="status">
-          {message}
+        <span class={`message${message.isError ? ' broken' : ''}`} role="status">
+          {message.text}
         </span>
         {past !== null && <span class="past">You see {formatTime(past.at)}</span>}
         <Action
-          onClick={replay}
-          obstacle={moments.length < 2 && 'Nothing has changed since this page was opened'}
+          onClick={() => replay?.()}
+          obstacle={replay === null && 'Nothing has happened since this page was opened'}
         >
           <Icon name="play" /> Replay
         </Action>
@@ -48,8 +45,8 @@ export function Footer(props: FooterProps): VNode {
           {past === null ? 'Live' : 'Back to live'}
         </Action>
       </div>
-      <div hidden={dock.shown !== null}>
-        <Timeline earlier={earlier} moments={moments} current={past} choose={choose} />
+      <div class="timeline" hidden={dock.shown !== null}>
+        <Timeline {...events} chosen={chosen} choose={choose} />
       </div>
       <Panes violin={violin} dock={dock} />
     </footer>

@@ -1,8 +1,10 @@
 /** The dashboard of one VIOLIN. Stores what the user has chosen, and arranges the parts of the page. */
 import type { ComponentProps, RefObject, VNode } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
-import { type Actions, createActions } from '../../state/actions.ts'
+import { useCallback, useContext, useEffect, useRef, useState } from 'preact/hooks'
+import { type Actions, createActions, type Message } from '../../state/actions.ts'
 import { type Dock, useDock } from '../../dock/dock.ts'
+import { useEvents } from '../../state/events.ts'
+import { CurrentOutage } from '../../state/outage.ts'
 import { Footer } from './footer.tsx'
 import { Header } from '../../components/header.tsx'
 import { Help } from './help.tsx'
@@ -30,7 +32,9 @@ interface DashboardProps {
 }
 
 export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode {
-  const shown = usePast(live.history.moments)
+  const events = useEvents(violin, live.history.moments)
+  const shown = usePast(events.list ?? [])
+  const problem = useContext(CurrentOutage)?.cause ?? live.problem
   const { past } = shown
   const [selection, select] = useState<Selection | null>(null)
   const view = useView()
@@ -39,9 +43,11 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
   const { show } = past ?? latest
   const { message, report, dock, actions } = useActions(violin, show.name)
   const isMine = live.violins?.find(({ id }) => id === violin)?.mine ?? false
+  const obstacle = obstacleOf(problem, isMine, past)
   const isEditing = view.isEditing && isMine
   const draft = useDraft({ violin, name: show.name, version: latest.show.version, isOpen: isEditing, report })
   const findField = usePageKeys({ show, selection, select, view, pastKeys: shown.keys, dock, report })
+  const shared = { pick, view, isMine }
   useProgramProblems(latest.show)
   useEffect(() => void (document.title = `${show.name} · VIOLIN`), [show.name])
   return (
@@ -49,22 +55,20 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
       <Header
         violins={live.violins ?? []}
         violin={violin}
-        pick={pick}
         show={show}
+        problem={problem}
         select={select}
         findField={findField}
-        view={view}
-        isMine={isMine}
         tracing={tracing}
+        {...shared}
       />
       <Picture
         current={past ?? latest}
         isPast={past !== null}
+        healing={{ obstacle, heal: actions.heal }}
         live={live}
-        view={view}
         draft={draft}
-        isMine={isMine}
-        pick={pick}
+        {...shared}
         {...chosen}
       />
       {isEditing ? (
@@ -82,15 +86,14 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
           {...chosen}
           actions={actions}
           captures={dock.captures.running}
-          obstacle={obstacleOf(isMine, past)}
+          obstacle={obstacle}
         />
       )}
       <Footer
         violin={violin}
-        message={live.problem === '' ? message : live.problem}
+        message={message}
         warning={live.behind}
-        earlier={live.earlier}
-        moments={live.history.moments}
+        events={events}
         {...shown}
         dock={dock}
       />
@@ -131,21 +134,22 @@ function panelData(
   return { show, hosts: live.hosts, rates: live.rates, shortcuts: past === null ? live.shortcuts : null }
 }
 
-function obstacleOf(isMine: boolean, past: Moment | null): string {
+function obstacleOf(problem: string, isMine: boolean, past: Moment | null): string {
+  if (problem !== '') return `The page is not up to date: ${problem}`
   if (!isMine) return 'This VIOLIN belongs to another owner'
   return past === null ? '' : 'The page shows the past; choose “Back to live” first'
 }
 
 interface ActionState {
-  /** Progress or result of the last action. */
-  readonly message: string
+  readonly message: Message
   readonly report: (text: string) => void
   readonly dock: Dock
   readonly actions: Actions
 }
 
 function useActions(violin: string, name: string): ActionState {
-  const [message, report] = useState('')
+  const [message, setMessage] = useState<Message>({ text: '', isError: false })
+  const report = useCallback((text: string, isError = false) => setMessage({ text, isError }), [])
   const dock = useDock(violin, name)
   const actions = createActions(violin, report, dock.openConsole, dock.captures.toggle)
   return { message, report, dock, actions }

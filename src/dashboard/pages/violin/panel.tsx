@@ -6,6 +6,7 @@ import { LanPanel } from '../../panel/lan.tsx'
 import { endsOf, LinkPanel } from '../../panel/link.tsx'
 import { Overview } from '../../panel/overview.tsx'
 import type { PanelProps } from '../../panel/parts.tsx'
+import { focusNext } from '../../base/focus.ts'
 import { Icon } from '../../base/icons.tsx'
 
 export function Panel(props: PanelProps): VNode {
@@ -15,10 +16,14 @@ export function Panel(props: PanelProps): VNode {
   const isHost = selection?.kind === 'host'
   const ends = selection?.kind === 'link' ? endsOf(show, selection.name) : []
   const hasSelection = entity !== undefined || lan !== undefined || isHost || ends.length > 0
+  const close = (): void => {
+    if (entity !== undefined) focusNext(`[data-entity="${CSS.escape(entity.name)}"]`)
+    select(null)
+  }
   return (
     <aside class={`panel${hasSelection ? '' : ' idle'}`} aria-label="Selection">
       {hasSelection && (
-        <button class="plain close" onClick={() => select(null)} aria-label="Close">
+        <button class="plain close" onClick={close} aria-label="Close">
           <Icon name="close" />
         </button>
       )}

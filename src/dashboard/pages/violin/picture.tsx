@@ -4,6 +4,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/ho
 import { arrange, fitBoard } from '#picture/layout.ts'
 import { BoardView, HostFloor, LanLabels } from './board.tsx'
 import { type Moment, trailMs, trailsAt } from '../../state/history.ts'
+import type { Healing } from '../../base/fault-list.tsx'
 import type { Live } from '../../state/live.ts'
 import type { Draft } from '../../edit/draft.ts'
 import { withAddresses } from '#picture/map/graph.ts'
@@ -31,6 +32,7 @@ interface PictureProps {
   /** The owner of this host may edit the VIOLIN. */
   readonly isMine: boolean
   readonly pick: (id: string) => void
+  readonly healing: Healing
 }
 
 export function Picture(props: PictureProps): VNode {
@@ -65,6 +67,7 @@ export function Picture(props: PictureProps): VNode {
       selection={selection}
       select={select}
       highlight={highlight}
+      healing={props.healing}
     >
       {isMine && <button onClick={() => view.setEditing(true)}>Draw</button>}
       <button onClick={() => pick('')}>New VIOLIN</button>
@@ -80,6 +83,11 @@ function ByHost({ live, current, isPast, view: { density }, selection, select }:
   const { show } = current
   const shortcuts = isPast ? null : live.shortcuts
   const nowMs = useExpiry(current, isPast)
+  useEffect(() => {
+    if (selection?.kind !== 'entity') return
+    const card = area.current?.querySelector(`[data-entity="${CSS.escape(selection.name)}"]`)
+    card?.scrollIntoView({ block: 'nearest', inline: 'nearest' })
+  }, [selection, height])
   const board = useMemo(
     () =>
       density === null
