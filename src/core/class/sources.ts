@@ -8,12 +8,13 @@ export interface Start {
   readonly frr: string
 }
 
+/** A command without its verb, or with `del`, makes no setting. `ip` and `tc` accept abbreviated verbs. */
 const commandOf: Readonly<Record<Exclude<Setting['kind'], 'frr' | 'firewall'>, RegExp>> = {
   interfaces: /\bip (?:l|tun).* (?:add|master|type|down)|brctl|ovs-vsctl|^iface/,
-  queues: /\btc q/,
-  addresses: /\bip( -\d)? a|ifconfig|^address/,
-  routes: /\bip( -\d)? r|\broute |^gateway/,
-  rules: /\bip( -\d)? ru/,
+  queues: /\btc +q\w* +(?:a|r|c)/,
+  addresses: /\bip( +-\d)? +a\w* +(?:a|r|c)|ifconfig|^address/,
+  routes: /\bip( +-\d)? +r(?:o\w*)? +(?:a|rep|c|p)|\broute (?:.* )?add |^route \S+ \S+$|^gateway/,
+  rules: /\bip( +-\d)? +ru\w* +a/,
   forwarding: /^(?!echo 0).*forward(?!\w* ?= ?0)/,
   iptables: /ip6?tables/,
   names: /^name |hosts|nameserver|search/

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { carrySettings, changesOf } from '#core/class/carry.ts'
+import { carrySettings, changesOf, unsavedChanges } from '#core/class/carry.ts'
 import { type Setting, settingsOf, stateFiles } from '#core/class/settings.ts'
 
 function machine(file: string, output: string, script: string) {
@@ -60,4 +60,12 @@ test('the lines of a stopped FRR do not count as deleted', () => {
   const baseline = machine(stateFiles.frr, 'router ospf\nrouter rip', '').settings
   const deleted = (output: string) => changesOf(machine(stateFiles.frr, output, ''), baseline).deleted
   assert.deepEqual([deleted(''), deleted('router ospf')], [[], baseline.slice(1)])
+})
+
+test('only a command that adds a route saves it', () => {
+  const route = '10.2.0.0/24 via 10.1.0.1'
+  const isSaved = (command: string): boolean =>
+    unsavedChanges(machine(stateFiles.routes, route, `${command} ${route}`), []).length === 0
+  const adding = ['ip route add', 'ip -4 r a', 'up /sbin/ip ro replace', 'route add -net', 'route -n add']
+  assert.deepEqual([...adding, 'ip route', 'ip route del', 'ip route show', 'route'].filter(isSaved), adding)
 })
