@@ -1998,6 +1998,10 @@ paths:
                             type: integer
                             minimum: -9007199254740991
                             maximum: 9007199254740991
+                          startedMs:
+                            type: integer
+                            minimum: -9007199254740991
+                            maximum: 9007199254740991
                           cells:
                             type: object
                             propertyNames:
@@ -2155,6 +2159,8 @@ paths:
                     note:
                       type: string
                     checks:
+                      type: string
+                    requestId:
                       type: string
                   required:
                     - kind

@@ -16,7 +16,8 @@ import { cannotWrite } from '#client/base/user-file.ts'
 const stored: z.ZodType<Link> = z.object({
   token: z.string(),
   holder: z.string().nullable(),
-  expiresMs: z.number()
+  expiresMs: z.number(),
+  canManage: z.literal(true).exactOptional()
 })
 
 export class LinkFiles {

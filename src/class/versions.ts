@@ -1,17 +1,15 @@
 /** The versions of the exercise of a class. A copy keeps its version until an update or a reset. */
-import { existsSync, statSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { existsSync } from 'node:fs'
 import type { Service } from '#api/contract.ts'
-import { readFileAt } from '#client/base/user-file.ts'
 import { reportFileNote } from '#client/input/file-notes.ts'
 import type { ReadOptions } from '#client/input/topology-file.ts'
 import { labFolderOf } from '#client/input/import-source.ts'
 import { type ConfirmOutside, UsedFiles } from '#client/input/used-files.ts'
-import { SerialQueue } from '#core/async/serial-queue.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { decodeSpreadsheetText } from '#core/base/text-file.ts'
 import type { Class, Student } from '#core/class/class.ts'
+import type { Task } from '#core/class/task-files.ts'
 import type { Check } from '#core/spec/check.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { classFolder } from '#store/classes/class-file.ts'
 import type { MachineRecords } from '#store/classes/machine-records.ts'
@@ -20,6 +18,7 @@ import {
   checksIn,
   latestVersion,
   readVersion,
+  taskIn,
   topologyIn,
   topologyText,
   type Version,
@@ -27,6 +26,8 @@ import {
 } from '#store/classes/version-files.ts'
 import { getCopy } from './copies.ts'
 import { checksOfFile, copyReader, chosenHostsOf, hostsOf } from './exercise.ts'
+import { type PutStudent, studentWriter } from './put-student.ts'
+import { readTask } from './task.ts'
 
 /** The exercise as it is now. The caller has the lock of the classes. Methods throw ViolinError. */
 export interface CurrentVersion {
@@ -34,7 +35,7 @@ export interface CurrentVersion {
   copyOf(student: Student): Topology
   /** Stores the class with this version. */
   store(): Promise<void>
-  put(student: Student, records?: MachineRecords): Promise<void>
+  readonly put: PutStudent
   /** Stores that a student's copy has all of this version. */
   assign(student: Student, violin: string, records: MachineRecords): Promise<void>
 }
@@ -66,19 +67,41 @@ export async function readCurrentVersion(
     await used.permit(stored.name, confirmOutside)
     return versionOf(task, copies)
   }
-  if (isLost) await readCopies(await storedReader(service, stored, former))
+  if (isLost) await readCopies(await storedReader(service, stored, former, lostExercise(stored)))
   const version = isLost ? former : await readExercise()
   const number = former !== null && isSame(former, version, stored.students) ? last : last + 1
-  let { students } = stored
-  const writes = new SerialQueue()
-  const put = async (student: Student, records?: MachineRecords): Promise<void> => {
-    students = students.map((one) => (one.id === student.id ? student : one))
-    const machines = records && { machines: { student: student.id, data: await pack([...records]) } }
-    await writes.run(() => service.putClass({ content: { ...stored, students }, ...machines }))
-  }
+  return currentVersion(service, stored, { number, version }, ({ id }) => copies.get(id) as Topology)
+}
+
+/** Returns the last stored version, and reads no file of the teacher. Throws ViolinError. */
+export async function readStoredVersion(
+  { service, dir }: { readonly service: Service; readonly dir: string },
+  stored: Class
+): Promise<CurrentVersion> {
+  const folder = classFolder(dir, stored.name)
+  const number = await latestVersion(folder)
+  const version = await readVersion(folder, number)
+  const lack = (what: string): ViolinError =>
+    new ViolinError(
+      'refused',
+      `the class lacks ${what}`,
+      `run \`violin class reset ${stored.name} --student ID\``
+    )
+  if (version === null) throw lack('a stored exercise')
+  const copyOf = await storedReader(service, stored, version, lack('the large files of its exercise'))
+  return currentVersion(service, stored, { number, version }, copyOf)
+}
+
+function currentVersion(
+  service: Service,
+  stored: Class,
+  { number, version }: { readonly number: number; readonly version: Version },
+  copyOf: CurrentVersion['copyOf']
+): CurrentVersion {
+  const put = studentWriter(service, stored)
   return {
     number,
-    copyOf: ({ id }) => copies.get(id) as Topology,
+    copyOf,
     async store() {
       await service.putClass({ content: stored, version: { number, data: await pack(version) } })
     },
@@ -93,7 +116,7 @@ export async function readCurrentVersion(
 /** Late students join a version, as long as it stays the same for those who have a copy. */
 function isSame(former: Version, next: Version, students: readonly Student[]): boolean {
   return (
-    former.task === next.task &&
+    isDeepEqual(taskIn(former), taskIn(next)) &&
     students.every(({ id, violin }) => violin === null || topologyText(former, id) === topologyText(next, id))
   )
 }
@@ -101,7 +124,8 @@ function isSame(former: Version, next: Version, students: readonly Student[]): b
 async function storedReader(
   service: Service,
   stored: Class,
-  version: Version
+  version: Version,
+  incomplete: ViolinError
 ): Promise<(student: Student) => Topology> {
   const among = await hostsOf(service, stored)
   return (student) => {
@@ -111,26 +135,16 @@ async function storedReader(
       .flatMap((one) => one.files)
     if (topology !== null && files?.every((file) => file.stored === undefined) === true)
       return { ...topology, name: student.copy, among, ...chosenHostsOf(stored) }
-    throw new ViolinError(
-      'usage',
-      `${stored.exercise.file} does not exist, and the class lacks its large files`,
-      `name its new place: violin class update ${stored.name} FILE`
-    )
+    throw incomplete
   }
 }
 
-/** Returns the file of the task; undefined: the exercise has none. Other Markdown files may contain the solution. */
-export function taskFileOf({ exercise: { file } }: Class): string | undefined {
-  const isFolder = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true
-  const own = isFolder ? [] : [`${file.replace(/(?:\.(?:violin|clab))?\.\w+$/, '')}.task.md`]
-  return [...own, join(isFolder ? file : dirname(file), 'task.md')].find((path) => existsSync(path))
-}
-
-function readTask(stored: Class, used: UsedFiles): string {
-  const file = taskFileOf(stored)
-  if (file === undefined) return ''
-  used.add(file)
-  return decodeSpreadsheetText(readFileAt(file, 'correct or rename the task'), file)
+function lostExercise({ name, exercise }: Class): ViolinError {
+  return new ViolinError(
+    'usage',
+    `${exercise.file} does not exist, and the class lacks its large files`,
+    `name its new place: violin class update ${name} FILE`
+  )
 }
 
 /** Reads the versions of copies, each once for the students that it had then. Its methods throw ViolinError. */
@@ -144,8 +158,8 @@ export class CopyVersions {
     this.#folder = folder
   }
 
-  async taskOf(student: Student): Promise<string> {
-    return (await this.#versionOf(student))?.task ?? ''
+  async taskOf(student: Student): Promise<Task> {
+    return taskIn(await this.#versionOf(student))
   }
 
   /** If a version has no checks, those count that the teacher has added to the file since. */

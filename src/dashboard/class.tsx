@@ -1,11 +1,11 @@
 /** Starts the page of a class: a student's copy, or for the teacher the progress of all copies. */
 import { render, type VNode } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useRef, useState } from 'preact/hooks'
 import { askClass, useClassAnswer } from './class/requests.ts'
 import { CopyPage } from './class/copy.tsx'
-import { Notice } from './class/parts.tsx'
+import { openOrBorrowLink } from './class/link.ts'
+import { Loading, Notice } from './class/parts.tsx'
 import { ProgressPage } from './class/progress.tsx'
-import { openLink } from './state/api.ts'
 import { applyTheme } from './state/theme.ts'
 
 const visitEveryMs = 5_000
@@ -13,6 +13,8 @@ const visitEveryMs = 5_000
 function App(): VNode {
   const { value: visit, problem, hasAccess } = useClassAnswer(() => askClass('visit'), visitEveryMs)
   const [entered, enter] = useEntered()
+  const lastEntered = useRef<string | null>(null)
+  lastEntered.current = entered ?? lastEntered.current
   if (!hasAccess)
     return (
       <Notice
@@ -20,9 +22,9 @@ function App(): VNode {
         text="Open the whole link from your teacher. If it has expired or was withdrawn, ask for a new one."
       />
     )
-  if (visit === null) return <Notice title="Loading" text={problem} />
+  if (visit === null) return <Loading problem={problem} />
   const student = visit.student ?? entered
-  if (student === null) return <ProgressPage visit={visit} enter={enter} />
+  if (student === null) return <ProgressPage visit={visit} enter={enter} left={lastEntered.current} />
   return (
     <CopyPage
       key={student}
@@ -45,7 +47,7 @@ function useEntered(): readonly [student: string | null, enter: (student: string
   return [entered, enter]
 }
 
-openLink()
+openOrBorrowLink()
 applyTheme()
 // Another link differs only after the `#`, so the browser would not load the page again.
 addEventListener('hashchange', () => location.reload())

@@ -33,7 +33,8 @@ const result = z.strictObject({
     results: z.array(checkResult)
   } satisfies Shape<CheckReport>),
   note: z.string(),
-  checks: z.string().exactOptional()
+  checks: z.string().exactOptional(),
+  requestId: z.string().exactOptional()
 } satisfies Shape<NewResult>)
 
 export const classRequests: {

@@ -22,6 +22,7 @@ import { type Correcting, isRunning } from './machine.ts'
 import { type OwnUpdate, planOwnFiles } from './own-files.ts'
 import { SharedUpdate } from './shared.ts'
 import { ownPlace, withSteps } from './steps.ts'
+import { assertResumed } from './unfinished.ts'
 
 type PlanStep = Plan['steps'][number]
 
@@ -58,6 +59,7 @@ export async function planUpdate(
   { service, current, versions, folder }: UpdateParts,
   student: Student
 ): Promise<CopyUpdate> {
+  await assertResumed(folder, student)
   const pending = await readPendingWork(folder, student)
   const copy = gradable(withRestarts(await getCopy(service, student), pending), true)
   const former = await versions.topologyOf(student)

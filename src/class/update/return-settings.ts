@@ -1,4 +1,4 @@
-/** Gives an updated machine the settings that its student had typed. */
+/** Gives an updated or resumed machine the settings that its student had typed. */
 import { readOutput } from '#client/streams/entity-output.ts'
 import {
   type Carried,

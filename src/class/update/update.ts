@@ -2,7 +2,6 @@
  * Gives a copy another version of the exercise: grades it, stores its settings, restarts its machines, and makes the settings
  * again. The machines correct their files during that start (steps.ts). The next update finishes one that was interrupted.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -19,7 +18,7 @@ import { startedBy } from '#core/plan/plan.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { sharedLossNotice } from '#core/status/reasons.ts'
 import { type MachineRecords, readMachineRecords } from '#store/classes/machine-records.ts'
-import { getCopy, type Warn } from '../copies.ts'
+import { getCopy, waitForBoots, type Warn } from '../copies.ts'
 import { applyCopy } from '../exercise.ts'
 import { type Measured, measureCopy } from '../measure.ts'
 import { startOf } from '../starts.ts'
@@ -29,7 +28,6 @@ import { readSettings, returnSettings } from './return-settings.ts'
 import { restartStopped, stopMachines } from './stop-machines.ts'
 
 const maxNamed = 5
-const bootPollMs = 250
 const maxErrorLength = 200
 
 export interface Updating extends UpdateParts {
@@ -62,7 +60,7 @@ export async function updateCopy(parts: Updating, student: Student, warn: Warn):
     .then(() => null, errorData)
   if (failure !== null) await restartStopped(parts, latest, records)
   // If one machine fails, the others still need their work.
-  if (failure?.code === 'boot-failed') await waitForBoots(parts, latest)
+  if (failure?.code === 'boot-failed') await waitForBoots(service, latest, timeoutMs)
   missing.push(...(await returnWork(parts, latest, records, update, warn)))
   const lack = `the copy lacks ${listFirst(missing, maxNamed)}`
   const waiting = [...records].flatMap(([name, { pending }]) => (pending === undefined ? [] : name))
@@ -96,16 +94,6 @@ function isFalseLoss(warning: string, { plan, shared }: CopyUpdate): boolean {
   const isCarried = (place: string): boolean =>
     shared.carriages.some(({ path }) => `${place} `.startsWith(`${path} `))
   return !startedBy(plan.steps).has(machine) || places.split(', ').every(isCarried)
-}
-
-/** Returns when no machine boots, or after the time limit. */
-async function waitForBoots({ service, timeoutMs }: Updating, student: Student): Promise<void> {
-  const deadline = AbortSignal.timeout(timeoutMs)
-  while (!deadline.aborted) {
-    const { entities } = await getCopy(service, student)
-    if (!entities.some(({ state }) => state === 'booting')) return
-    await sleep(bootPollMs)
-  }
 }
 
 /** Throws ViolinError if a step has failed. */

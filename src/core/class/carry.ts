@@ -1,7 +1,8 @@
 /**
- * Carries the settings of a student through an update. They are the difference between a machine and its *baseline*: the
+ * Carries the settings of a student through an update or a pause. They are the difference between a machine and its *baseline*: the
  * settings that it had when the exercise had started. Pure.
  */
+import { isDeepEqual } from '../spec/equality.ts'
 import { type RuleOrder, ruleOrder } from './rule-order.ts'
 import type { Setting } from './settings.ts'
 import { sourcesIn, type Start } from './sources.ts'
@@ -34,6 +35,8 @@ export interface MachineRecord {
   /** Absent: none was recorded, as before its first run. */
   readonly baseline?: Baseline | undefined
   readonly pending?: PendingWork
+  /** The changes that a pause has stored, and that a resume has yet to return. */
+  readonly paused?: Changes
 }
 
 /** Without a baseline, the text of the start decides. That text cannot show a deletion, also not of a rule in a table. */
@@ -54,6 +57,14 @@ export function changesOf({ settings, start }: MachineState, baseline: Baseline 
   return { typed, deleted, scripted, rules: { former: ruleOrder(given), own: ruleOrder(settings) } }
 }
 
+export function hasChanges({ typed, deleted, rules }: Changes): boolean {
+  return typed.length + deleted.length > 0 || !isDeepEqual(rules.former, rules.own)
+}
+
+export function namesOf({ typed, deleted }: Pick<Changes, 'typed' | 'deleted'>): string[] {
+  return [...typed.map(({ name }) => name), ...deleted.map(({ name }) => `the removal of ${name}`)]
+}
+
 /** Names the changes that the next start would not make. */
 export function unsavedChanges(state: MachineState, baseline: Baseline | undefined): string[] {
   const { typed, deleted } = changesOf(state, baseline)
@@ -61,7 +72,7 @@ export function unsavedChanges(state: MachineState, baseline: Baseline | undefin
   // A saved table is the source of both its versions.
   const added = typed.filter((one) => (one.kind === 'firewall' ? sourcesOf(one) : one.sources).length === 0)
   const removed = deleted.filter((one) => one.kind !== 'firewall' && sourcesOf(one).length > 0)
-  return [...added.map(({ name }) => name), ...removed.map(({ name }) => `the removal of ${name}`)]
+  return namesOf({ typed: added, deleted: removed })
 }
 
 export interface Carried {

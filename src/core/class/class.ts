@@ -27,6 +27,8 @@ export interface Student {
   readonly version?: number
   /** The version of an update that has yet to return work to the copy. */
   readonly unfinished?: number
+  /** When a command last started, reset or resumed the copy; absent: unknown. */
+  readonly startedMs?: number
   /** The row of the roster, for the variables of the exercise and of its checks. Keys are as `asWord` returns them. */
   readonly cells?: Readonly<Record<string, string>>
 }
@@ -52,4 +54,13 @@ export interface Class {
   readonly delimiter: string
   /** In the order in which they were added. */
   readonly students: readonly Student[]
+}
+
+/** The end of a command's work on one copy. */
+export interface Outcome {
+  readonly id: string
+  readonly copy: string
+  /** Why the work on this copy failed, with a remedy; null: it succeeded. */
+  readonly problem: string | null
+  readonly warnings: readonly string[]
 }

@@ -10,6 +10,8 @@ export interface Link {
   /** Id of a student; null: the link is the teacher's. */
   readonly holder: string | null
   readonly expiresMs: number
+  /** The teacher's link also downloads grades, and pauses and resets copies. Links of release 0.6.0 were shared without these rights. */
+  readonly canManage?: true
 }
 
 /** Returns the students whose copies a link opens; null: the link is not valid. */
@@ -22,7 +24,7 @@ export function studentsOf(link: Link, { students }: Class, nowMs: number): read
 
 /**
  * Returns the link that a holder has from now on. A valid link keeps its token, and without `validMs` also its end. An
- * expired link never works again.
+ * expired link never works again, and a token never gains rights.
  */
 export function nextLink(
   stored: readonly Link[],
@@ -30,7 +32,14 @@ export function nextLink(
   nowMs: number,
   validMs?: number
 ): Link {
-  const valid = stored.find((link) => link.holder === holder && nowMs < link.expiresMs)
+  const rights = holder === null ? ({ canManage: true } as const) : {}
+  const valid = stored.find(
+    (link) => link.holder === holder && nowMs < link.expiresMs && link.canManage === rights.canManage
+  )
   if (valid !== undefined && validMs === undefined) return valid
-  return { token: valid?.token ?? token, holder, expiresMs: nowMs + (validMs ?? defaultLinkMs) }
+  return { token: valid?.token ?? token, holder, expiresMs: nowMs + (validMs ?? defaultLinkMs), ...rights }
+}
+
+export function canManage(link: Link): boolean {
+  return link.holder === null && link.canManage === true
 }

@@ -23,6 +23,8 @@ export interface NewResult {
   readonly note: string
   /** The file of its checks; absent: they are those of the version. */
   readonly checks?: string
+  /** The page's id for the request of a hand-in. A request that is sent again has the same id. */
+  readonly requestId?: string
 }
 
 export interface Result extends NewResult {

@@ -14,8 +14,9 @@ import type { Zoom } from '../state/view.ts'
 import { useTracing } from '../trace/state.ts'
 import { TracePanel } from '../trace/trace-panel.tsx'
 import { CourseworkPanel } from './coursework.tsx'
+import { useFocusAfter } from './focus.ts'
 import { LinkCaptures, MachineDock } from './machines.tsx'
-import { formatMoment, Notice } from './parts.tsx'
+import { formatMoment, Loading, Notice, OldBanner } from './parts.tsx'
 import { askClass, useClassAnswer } from './requests.ts'
 import { SocketWarning } from './socket-warning.tsx'
 
@@ -29,9 +30,9 @@ interface CopyProps {
 }
 
 export function CopyPage(props: CopyProps): VNode {
-  const { visit, student } = props
+  const { visit, student, leave } = props
   const readCopy = async () => ({ askedMs: performance.now(), ...(await askClass('copy', student)) })
-  const { value: copy, problem, refresh } = useClassAnswer(readCopy, copyEveryMs)
+  const { value: copy, problem, answeredAt, refresh } = useClassAnswer(readCopy, copyEveryMs)
   const dock = useDock(student, student)
   const rates = useRates(copy?.stats ?? null)
   const zoom = useRef<Zoom>(null)
@@ -40,17 +41,24 @@ export function CopyPage(props: CopyProps): VNode {
     askClass('trace', student, { entity: from, ...target })
   )
   useEffect(() => void (document.title = `${visit.class} · ${copy?.name ?? student}`), [copy?.name])
-  if (copy === null) return <Notice title="Loading" text={problem} />
+  useFocusAfter(copy === null, leave === null ? 'header h1' : 'header .leave')
+  useFocusAfter(tracing.isOpen, '.trace-toggle')
+  if (copy === null) return <Loading problem={problem} />
   const { show } = copy
+  const entities = show?.entities ?? []
+  const canReset = visit.student !== null || visit.canManage
   const isTracing = tracing.isOpen && show !== null
   const select = (next: Selection | null): void => {
     setSelection(next)
     if (next?.kind === 'entity' && !isTracing) dock.openConsole(next.name)
   }
   return (
-    <div class="app copy">
-      <CopyHeader {...props} copy={copy} problem={problem} />
-      <SocketWarning />
+    <div class={`app copy${problem === '' ? '' : ' old'}`}>
+      <div class="banners">
+        <OldBanner problem={problem} answeredAt={answeredAt} />
+        <SocketWarning />
+      </div>
+      <CopyHeader {...props} copy={copy} isOld={problem !== ''} />
       {show === null ? (
         <Notice title="This copy does not run" text="The page shows it as soon as the teacher starts it." />
       ) : (
@@ -58,7 +66,7 @@ export function CopyPage(props: CopyProps): VNode {
           name={show.name}
           outline={show}
           show={show}
-          rates={rates}
+          rates={problem === '' ? rates : null}
           selection={selection}
           select={select}
           zoom={zoom}
@@ -66,7 +74,7 @@ export function CopyPage(props: CopyProps): VNode {
           highlight={tracing.highlight}
           draw={null}
         >
-          <button aria-pressed={isTracing} onClick={tracing.toggle}>
+          <button class="trace-toggle" aria-pressed={isTracing} onClick={tracing.toggle}>
             Trace
           </button>
           <LinkCaptures show={show} selection={selection} dock={dock} />
@@ -81,26 +89,31 @@ export function CopyPage(props: CopyProps): VNode {
         copy={copy}
         refresh={refresh}
         isOwn={visit.student !== null}
+        isPaused={show !== null && isPaused(show)}
         isHidden={isTracing}
       />
-      <MachineDock student={student} dock={dock} entities={show?.entities ?? []} />
+      <MachineDock student={student} dock={dock} entities={entities} canReset={canReset} refresh={refresh} />
     </div>
   )
 }
 
-function CopyHeader(props: CopyProps & { readonly copy: CopyView; readonly problem: string }): VNode {
-  const { visit, leave, copy, problem } = props
-  const summary = copy.show === null ? null : summarizeCopy(copy.show)
-  const health = problem === '' ? summary?.health : 'broken'
+function CopyHeader(props: CopyProps & { readonly copy: CopyView; readonly isOld: boolean }): VNode {
+  const { visit, leave, copy, isOld } = props
+  const summary = copy.show === null || isOld ? null : summarizeCopy(copy.show)
+  const health = summary?.health
   return (
     <header>
-      {leave !== null && <button onClick={leave}>‹ All students</button>}
-      <h1>
+      {leave !== null && (
+        <button class="leave" onClick={leave}>
+          ‹ All students
+        </button>
+      )}
+      <h1 tabIndex={-1}>
         {visit.class} <bdi>{copy.name}</bdi>
       </h1>
       <p class={`summary ${health ?? ''}`} role="status">
         {health !== undefined && <Icon name={health === 'broken' ? 'lost' : health} />}
-        <span>{problem || summary?.text}</span> <small>{problem === '' && summary?.details}</small>
+        <span>{summary?.text}</span> <small>{summary?.details}</small>
       </p>
       <small class="expiry">Link valid until {formatMoment(visit.expiresAt)}</small>
       <ThemeButton />
@@ -108,9 +121,12 @@ function CopyHeader(props: CopyProps & { readonly copy: CopyView; readonly probl
   )
 }
 
+function isPaused({ entities }: Show): boolean {
+  return entities.every(({ state }) => state === 'stopped')
+}
+
 function summarizeCopy(show: Show): Summary {
-  const isPaused = show.entities.every(({ state }) => state === 'stopped')
-  return isPaused ? { health: 'starting', text: 'This copy is paused', details: '' } : summarize(show)
+  return isPaused(show) ? { health: 'starting', text: 'This copy is paused', details: '' } : summarize(show)
 }
 
 function useRates(stats: Stats | null): Rates {

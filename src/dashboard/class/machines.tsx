@@ -1,6 +1,6 @@
-/** The machines of a copy, with their consoles, captures and restarts. */
+/** The machines of a copy, with their consoles, captures, restarts and resets. */
 import type { VNode } from 'preact'
-import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import type { Show, ShowEntity } from '#api/results.ts'
 import { healthOf } from '#picture/summary.ts'
 import { Icon, stateIcon } from '../base/icons.tsx'
@@ -9,21 +9,33 @@ import { Panes } from '../dock/panes.tsx'
 import { Tabs } from '../dock/tabs.tsx'
 import { endsOf } from '../panel/link.tsx'
 import type { Selection } from '../state/selection.ts'
-import { askClass, useOneAnswer } from './requests.ts'
+import { useFocusAfter } from './focus.ts'
+import { type Restart, RestartDialog } from './restart.tsx'
 
 interface DockProps extends Pick<Show, 'entities'> {
   readonly student: string
   readonly dock: Dock
+  readonly canReset: boolean
+  readonly refresh: () => Promise<void>
 }
 
-export function MachineDock({ student, entities, dock }: DockProps): VNode {
-  const [restarting, setRestarting] = useState<string | null>(null)
+export function MachineDock({ student, entities, dock, canReset, refresh }: DockProps): VNode {
+  const [restarting, setRestarting] = useState<Restart | null>(null)
+  useFocusAfter(dock.shown, '.tab-list [aria-selected=true]')
   const entered = entities.find(({ name }) => name === dock.shown?.name)
   const actionsOf = ({ name, nics, state }: ShowEntity): VNode => (
     <div class="machine-actions">
-      <button aria-label={`Restart ${name}`} onClick={() => setRestarting(name)}>
+      <button
+        aria-label={`Restart ${name}`}
+        onClick={() => setRestarting({ entity: name, change: 'restart' })}
+      >
         Restart…
       </button>
+      {canReset && (
+        <button aria-label={`Reset ${name}`} onClick={() => setRestarting({ entity: name, change: 'reset' })}>
+          Reset…
+        </button>
+      )}
       {state === 'running' && nics.length > 0 && <small>Capture</small>}
       {state === 'running' &&
         nics.map((nic) => (
@@ -58,7 +70,12 @@ export function MachineDock({ student, entities, dock }: DockProps): VNode {
       )}
       <Panes violin={student} dock={dock} />
       {restarting !== null && (
-        <RestartDialog student={student} entity={restarting} closed={() => setRestarting(null)} />
+        <RestartDialog
+          student={student}
+          {...restarting}
+          refresh={refresh}
+          closed={() => setRestarting(null)}
+        />
       )}
     </footer>
   )
@@ -71,7 +88,7 @@ function Failures({ entities }: Pick<Show, 'entities'>): VNode {
       {failed.map(({ name, reason, canEnter }) => (
         <li key={name}>
           <span class="broken">{`${name} failed: ${reason}`}</span>
-          {canEnter && <div>Its links are down. Mend it in its console, then restart it.</div>}
+          {canEnter && <div>Its links are down. Mend it in its console, then restart it, or reset it.</div>}
         </li>
       ))}
     </ul>
@@ -118,52 +135,5 @@ function CaptureButton({
     <button aria-label={`Capture ${part}`} title={`Capture ${part}`} onClick={open}>
       {label}
     </button>
-  )
-}
-
-interface RestartProps {
-  readonly student: string
-  readonly entity: string
-  readonly closed: () => void
-}
-
-function RestartDialog({ student, entity, closed }: RestartProps): VNode {
-  const dialog = useRef<HTMLDialogElement>(null)
-  const { value: losses, problem } = useOneAnswer(() => askClass('losses', student, { entity }))
-  const [{ isSent, refusal }, setRequest] = useState({ isSent: false, refusal: '' })
-  useLayoutEffect(() => dialog.current?.showModal(), [])
-  const close = (): void => dialog.current?.close()
-  const restart = (): void => {
-    setRequest({ isSent: true, refusal: '' })
-    askClass('restart', student, { entity }).then(close, (error: unknown) =>
-      setRequest({ isSent: false, refusal: (error as Error).message })
-    )
-  }
-  const isLoading = losses === null && problem === ''
-  return (
-    <dialog ref={dialog} class="restart" aria-labelledby="restart-title" onClose={closed}>
-      <h2 id="restart-title">Restart {entity}?</h2>
-      <p>{isLoading ? 'Finding out what would be lost…' : `${entity} loses:`}</p>
-      <ul hidden={isLoading}>
-        {losses?.map((loss) => (
-          <li key={loss}>{loss}</li>
-        ))}
-        {problem !== '' && <li>all that is not saved in a file, which cannot be listed ({problem})</li>}
-        <li>other settings that you typed, such as MTUs and those of sysctl</li>
-        <li>the programs that you started, and its open consoles</li>
-      </ul>
-      <p class="dim">Hand-ins do not change.</p>
-      <p class="broken" role="alert">
-        {refusal}
-      </p>
-      <div class="actions">
-        <button autofocus onClick={close}>
-          {isSent ? 'Close' : 'Cancel'}
-        </button>
-        <button class="main" disabled={isLoading || isSent} onClick={restart}>
-          {isSent ? 'Restarting…' : 'Restart'}
-        </button>
-      </div>
-    </dialog>
   )
 }

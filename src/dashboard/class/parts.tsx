@@ -1,6 +1,7 @@
 /** Parts that the pages of a class share. */
 import type { VNode } from 'preact'
-import type { CheckRun, HandIn } from '#api/pages/class-page.ts'
+import type { CheckRun, Failure, HandIn } from '#api/pages/class-page.ts'
+import type { Outdated } from '#core/class/outdated.ts'
 import type { CheckResult } from '#core/spec/check.ts'
 import { Icon } from '../base/icons.tsx'
 
@@ -13,6 +14,31 @@ export function Notice({ title, text }: { readonly title: string; readonly text:
   )
 }
 
+export function Loading({ problem }: { readonly problem: string }): VNode {
+  return <Notice title={problem === '' ? 'Loading' : 'This page cannot load'} text={problem} />
+}
+
+/** Says that the page shows an earlier state. Its parent dims that state with the class `old`. */
+export function OldBanner({
+  problem,
+  answeredAt
+}: {
+  readonly problem: string
+  readonly answeredAt: string
+}): VNode | null {
+  if (problem === '') return null
+  return (
+    <p class="behind old-banner" role="alert">
+      <b>This page shows the state of {formatMoment(answeredAt)}:</b> {problem}
+    </p>
+  )
+}
+
+export const outdatedTexts: Readonly<Record<Outdated, string>> = {
+  update: 'the exercise has changed',
+  restart: 'machines were restarted or reset'
+}
+
 const marks = { passed: 'good', failed: 'failed', skipped: 'skipped' } as const
 
 export function Mark({ status }: Pick<CheckResult, 'status'>): VNode {
@@ -23,9 +49,14 @@ export function Mark({ status }: Pick<CheckResult, 'status'>): VNode {
   )
 }
 
-export function Score({ points, maxPoints, passed }: HandIn): VNode {
+export function Score({
+  points,
+  maxPoints,
+  passed,
+  isOutdated
+}: HandIn & { readonly isOutdated: boolean }): VNode {
   return (
-    <div class={`score${passed ? ' full' : ''}`}>
+    <div class={`score${isOutdated ? ' outdated' : passed ? ' full' : ''}`}>
       <span>
         <b>{points}</b> of {maxPoints}
       </span>
@@ -34,9 +65,15 @@ export function Score({ points, maxPoints, passed }: HandIn): VNode {
   )
 }
 
-export function describeRun({ state, last }: CheckRun): string {
+export function describeRun({ state, last, outdated }: CheckRun): string {
   if (state !== 'idle') return state === 'waiting' ? 'Waiting…' : 'Checking…'
-  return last === null ? 'Not checked yet' : formatMoment(last.at)
+  if (last === null) return 'Not checked yet'
+  const run = `Checked at ${formatMoment(last.at)}, version ${last.version}`
+  return outdated === null ? run : `${run}. Outdated: ${outdatedTexts[outdated]}`
+}
+
+export function describeFailure(subject: string, failure: Failure | null): string {
+  return failure === null ? '' : `${subject} of ${formatMoment(failure.at)} failed: ${failure.cause}`
 }
 
 /** Formats a time, with its date unless that is today. */

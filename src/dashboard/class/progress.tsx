@@ -1,155 +1,123 @@
-/** The teacher's page: a row for each copy, with a column for each check. */
+/** The teacher's page: the state of the class, and its actions. */
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { ProgressRow, Visit } from '#api/pages/class-page.ts'
+import { type Progress, progressOf } from '#core/class/progress.ts'
 import { ThemeButton } from '../components/header.tsx'
 import { Icon } from '../base/icons.tsx'
-import { describeRun, formatMoment, Mark, Notice, Score } from './parts.tsx'
-import { askClass, useClassAnswer } from './requests.ts'
+import { useFocusAfter } from './focus.ts'
+import { type Managing, useManaging } from './manage.tsx'
+import { Loading, OldBanner } from './parts.tsx'
+import { ProgressTable } from './progress-table.tsx'
+import { askClass, failureText, useClassAnswer } from './requests.ts'
 
 const progressEveryMs = 2_000
 
 interface ProgressProps {
   readonly visit: Visit
   readonly enter: (student: string) => void
+  /** The copy from which the teacher has returned. */
+  readonly left: string | null
 }
 
-export function ProgressPage({ visit, enter }: ProgressProps): VNode {
-  const { value: rows, problem, refresh } = useClassAnswer(() => askClass('progress'), progressEveryMs)
+export function ProgressPage({ visit, enter, left }: ProgressProps): VNode {
+  const {
+    value: rows,
+    problem,
+    answeredAt,
+    refresh
+  } = useClassAnswer(() => askClass('progress'), progressEveryMs)
   const [filter, setFilter] = useState('')
+  const [failure, setFailure] = useState('')
+  const { start, view } = useManaging(visit.class, refresh)
   useEffect(() => void (document.title = `${visit.class} · all students`), [])
-  if (rows === null) return <Notice title="Loading" text={problem} />
-  const checks = [...new Set(rows.flatMap(({ run }) => run.last?.results.map(({ name }) => name) ?? []))]
+  useFocusAfter(rows === null, left === null ? 'header h1' : `[data-student="${left}"] .go`)
+  if (rows === null) return <Loading problem={problem} />
+  const progress = progressOf(rows.map(({ run }) => run))
   const listed = rows.filter(({ student, name }) =>
     `${student} ${name}`.toLowerCase().includes(filter.toLowerCase())
   )
-  const count = (test: (row: ProgressRow) => boolean): number => rows.filter(test).length
-  const busy = count(({ run }) => run.state !== 'idle')
+  const checkAll = (): void => {
+    setFailure('')
+    askClass('checkAll').then(refresh, (error: unknown) => setFailure(failureText('The run', error)))
+  }
   return (
-    <div class="page mesh progress">
+    <div class={`progress${problem === '' ? '' : ' old'}`}>
+      <OldBanner problem={problem} answeredAt={answeredAt} />
       <header>
-        <h1>{visit.class}</h1>
-        <p class={`summary${problem === '' ? '' : ' broken'}`} role="status">
-          <span>
-            {problem || `${count(({ run }) => run.last?.passed === true)} of ${rows.length} pass all checks`}
-          </span>{' '}
-          <small>
-            {count(({ handIns }) => handIns !== null)} handed in, {count(({ consoles }) => consoles > 0)} at a
-            console{busy > 0 && `, ${busy} being checked`}
-          </small>
-        </p>
+        <h1 tabIndex={-1}>{visit.class}</h1>
+        <Summary rows={rows} progress={progress} />
+        <ThemeButton />
+      </header>
+      <div class="class-actions">
         <input
           type="search"
           aria-label="Filter students"
           placeholder="Filter students"
           onInput={({ currentTarget }) => setFilter(currentTarget.value)}
         />
-        <button class="main" onClick={() => void askClass('checkAll').then(refresh, refresh)}>
+        <button class="main" onClick={checkAll}>
           <Icon name="play" /> Check all
         </button>
-        <ThemeButton />
-      </header>
+        <ClassButtons visit={visit} start={start} />
+        <p class="broken" role="alert">
+          {failure}
+        </p>
+      </div>
+      {view}
       <main>
-        <table>
-          <Head rows={rows} checks={checks} />
-          <tbody>
-            {listed.map((row) => (
-              <Row key={row.student} row={row} checks={checks} enter={enter} />
-            ))}
-          </tbody>
-        </table>
+        <ProgressTable
+          rows={listed}
+          progress={progress}
+          enter={enter}
+          start={visit.canManage ? start : null}
+        />
       </main>
     </div>
   )
 }
 
-function Head({
+function Summary({
   rows,
-  checks
+  progress
 }: {
   readonly rows: readonly ProgressRow[]
-  readonly checks: readonly string[]
+  readonly progress: Progress
 }): VNode {
-  const passing = (check: string): number =>
-    rows.filter(({ run }) =>
-      run.last?.results.some(({ name, status }) => name === check && status === 'passed')
-    ).length
+  const count = (test: (row: ProgressRow) => boolean): number => rows.filter(test).length
+  const rare = [
+    [progress.outdated, 'with outdated checks'],
+    [count(({ state }) => state === 'paused'), 'paused'],
+    [count(({ run }) => run.state !== 'idle'), 'being checked']
+  ] as const
+  const details = [
+    [count(({ handIns }) => handIns !== null), 'handed in'],
+    [count(({ consoles }) => consoles > 0), 'at a console'],
+    ...rare.filter(([number]) => number > 0)
+  ]
   return (
-    <thead>
-      <tr>
-        <th>Student</th>
-        <th>Last hand-in</th>
-        <th>Last run</th>
-        {checks.map((check) => (
-          <th key={check} class="check" title={check}>
-            <span>{check}</span>
-            <b>{passing(check)} pass</b>
-          </th>
-        ))}
-        <th>Checked</th>
-        <th>Machines</th>
-        <th>Access</th>
-      </tr>
-    </thead>
+    <p class="summary" role="status">
+      <span>
+        {progress.passing} of {rows.length} pass all checks
+      </span>{' '}
+      <small>{details.map((detail) => detail.join(' ')).join(', ')}</small>
+    </p>
   )
 }
 
-interface RowProps extends Pick<ProgressProps, 'enter'> {
-  readonly row: ProgressRow
-  readonly checks: readonly string[]
-}
-
-function HandIns({ handIns, run }: ProgressRow): VNode {
+function ClassButtons({ visit, start }: Pick<ProgressProps, 'visit'> & Pick<Managing, 'start'>): VNode {
+  if (!visit.canManage)
+    return (
+      <p class="dim">
+        This link is from an earlier release, and cannot download grades, or pause or reset copies. Get a new
+        one with <code>violin class links {visit.class} --teacher</code>.
+      </p>
+    )
   return (
-    <td class="hand-ins">
-      {handIns === null ? (
-        <span class="dim">none</span>
-      ) : (
-        <span title={`Version ${handIns.last.version} of the exercise`}>
-          <b>{handIns.last.points}</b> of {handIns.last.maxPoints}{' '}
-          <small>
-            {formatMoment(handIns.last.at)}
-            {handIns.count > 1 && ` · ${handIns.count} hand-ins`}
-          </small>
-        </span>
-      )}
-      {run.isHandingIn && <p class="starting">Handing in…</p>}
-      {run.handInProblem !== '' && <p class="broken">Not stored: {run.handInProblem}</p>}
-    </td>
-  )
-}
-
-function Row({ row, checks, enter }: RowProps): VNode {
-  const { student, name, state, entities, running, hasLink, consoles, run } = row
-  return (
-    <tr data-student={student}>
-      <td>
-        <button class="go" title={`Enter the copy of ${student}`} onClick={() => enter(student)}>
-          <bdi>{name}</bdi>
-        </button>
-        <small>{student}</small>
-      </td>
-      <HandIns {...row} />
-      <td>{run.last !== null && <Score {...run.last} />}</td>
-      {checks.map((check) => {
-        const result = run.last?.results.find((one) => one.name === check)
-        return (
-          <td key={check} class="check" title={result && `${check}: ${result.detail}`}>
-            {result && <Mark status={result.status} />}
-          </td>
-        )
-      })}
-      <td class={run.problem === '' ? 'dim' : 'broken'}>{run.problem || describeRun(run)}</td>
-      <td class={state === 'running' ? 'dim' : state === 'starting' ? 'starting' : 'broken'}>
-        {state === 'missing' ? 'no copy' : `${running} of ${entities} run`}
-      </td>
-      <td class={consoles > 0 ? '' : 'dim'}>
-        {consoles > 0
-          ? `${consoles} console${consoles === 1 ? '' : 's'}`
-          : hasLink
-            ? 'has a link'
-            : 'no link'}
-      </td>
-    </tr>
+    <>
+      <button onClick={() => start({ kind: 'grades' })}>Download grades…</button>
+      <button onClick={() => start({ kind: 'pause', target: null })}>Pause all…</button>
+      <button onClick={() => start({ kind: 'resume', target: null })}>Resume all</button>
+    </>
   )
 }

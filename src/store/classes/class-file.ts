@@ -38,6 +38,7 @@ export const storedClass: z.ZodType<Class> = z.object({
       violin: z.string().nullable(),
       version: z.int().min(1).exactOptional(),
       unfinished: z.int().exactOptional(),
+      startedMs: z.int().exactOptional(),
       cells: z.record(z.string(), z.string()).exactOptional()
     })
   )

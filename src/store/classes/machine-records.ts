@@ -1,4 +1,4 @@
-/** Reads `machines/ID.json.gz` of a class: the baseline of each machine of a copy, and the work of an unfinished update. */
+/** Reads `machines/ID.json.gz` of a class: the baseline of each machine of a copy, and the work that an update or a pause has stored. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { MachineRecord, PendingWork } from '#core/class/carry.ts'
@@ -25,4 +25,10 @@ export async function readPendingWork(
 ): Promise<Map<string, PendingWork>> {
   const records = unfinished === undefined ? [] : [...(await readMachineRecords(classFolder, id))]
   return new Map(records.flatMap(([name, { pending }]) => (pending === undefined ? [] : [[name, pending]])))
+}
+
+/** Returns the machines to which a resume has yet to return typed settings. Throws ViolinError `store-damaged`. */
+export async function readPausedMachines(classFolder: string, { id }: Student): Promise<string[]> {
+  const records = await readMachineRecords(classFolder, id)
+  return [...records].flatMap(([name, { paused }]) => (paused === undefined ? [] : name))
 }

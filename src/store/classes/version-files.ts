@@ -1,6 +1,7 @@
 /** Reads and encodes `versions/N.json.gz` of a class: the exercise as each student gets it. */
 import { hash } from 'node:crypto'
 import { join } from 'node:path'
+import type { Task } from '#core/class/task-files.ts'
 import type { Check } from '#core/spec/check.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { numberedFiles, numberOf, readPacked } from './packed.ts'
@@ -13,6 +14,8 @@ const contentMark = '\0'
 export interface Version {
   /** Markdown; empty: none. */
   readonly task: string
+  /** Absent: the task links to no file. */
+  readonly taskFiles?: Task['files']
   /** The distinct topologies as JSON, without name and hosts. */
   readonly topologies: readonly string[]
   /** The id of each student, with an index of `topologies`. */
@@ -35,7 +38,7 @@ export async function readVersion(classFolder: string, number: number = 0): Prom
   return number === 0 ? null : ((await readPacked(versionFile(classFolder, number))) as Version)
 }
 
-export function versionOf(task: string, copies: ReadonlyMap<string, Topology>): Version {
+export function versionOf(task: Task, copies: ReadonlyMap<string, Topology>): Version {
   const hashes = new Map<Uint8Array, string>()
   const withHashes = (value: unknown): unknown => {
     if (Array.isArray(value)) return value.map(withHashes)
@@ -60,7 +63,17 @@ export function versionOf(task: string, copies: ReadonlyMap<string, Topology>): 
   for (const [data, name] of [...hashes].toSorted(([a], [b]) => a.length - b.length))
     if (!(name in contents) && (room -= data.length) >= 0)
       contents[name] = Buffer.from(data).toString('base64')
-  return { task, topologies, students, contents }
+  return {
+    task: task.text,
+    ...(task.files.length > 0 && { taskFiles: task.files }),
+    topologies,
+    students,
+    contents
+  }
+}
+
+export function taskIn(version: Version | null): Task {
+  return { text: version?.task ?? '', files: version?.taskFiles ?? [] }
 }
 
 /** Returns a text that is equal for equal topologies; undefined: the student joined later. */

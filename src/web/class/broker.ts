@@ -8,6 +8,7 @@ import { createServer, type Socket } from 'node:net'
 import type { Service } from '#api/contract.ts'
 import { splice } from '#api/splice.ts'
 import type { Coursework } from '#class/coursework.ts'
+import type { Management } from '#class/management.ts'
 import {
   type Answer,
   callSchema,
@@ -20,7 +21,7 @@ import {
 import { CheckRuns } from './check-runs.ts'
 import { Consoles } from './consoles.ts'
 import { Copies } from './copies.ts'
-import { disclose, Guard, Refusal, studentOf } from './guard.ts'
+import { assertCanManage, disclose, Guard, Refusal, studentOf } from './guard.ts'
 import { Quotas } from './quotas.ts'
 import { type Route, type RouteParts, routes } from './routes.ts'
 
@@ -33,6 +34,7 @@ export interface BrokerOptions {
   readonly name: string
   readonly service: Service
   readonly coursework: Coursework
+  readonly management: Management
   readonly now: () => number
 }
 
@@ -50,13 +52,13 @@ const invalidLink = {
 
 /** Returns the parts of one class, which shares none with another. */
 function partsOf(options: BrokerOptions, isServed: () => Promise<boolean>): RouteParts {
-  const { dir, name, service, coursework, now } = options
+  const { dir, name, service, coursework, management, now } = options
   const guard = new Guard(dir, name, now, isServed)
   const copies = new Copies(service, coursework)
   const quotas = new Quotas(now)
   const consoles = new Consoles({ service, guard, copies, coursework, quotas })
   const runs = new CheckRuns((...request) => copies.run(...request), now)
-  return { name, service, coursework, guard, copies, quotas, runs, consoles }
+  return { name, service, coursework, management, guard, copies, quotas, runs, consoles }
 }
 
 /** Listens on a Unix socket that every user can open, so the folder of `path` must be private. */
@@ -125,13 +127,14 @@ async function answerRoute(parts: RouteParts, call: RouteCall): Promise<Answer> 
   const route: Route<unknown> | undefined = Object.entries(routes).find(
     ([name]) => path === `/class/${name}`
   )?.[1]
-  if (route === undefined || (route.needs === 'teacher' && !visitor.isTeacher))
+  if (route === undefined || (route.needs !== 'link' && !visitor.isTeacher))
     return { status: 404, message: 'no such request' }
   try {
+    if (route.needs === 'manager') assertCanManage(visitor, parts.name)
     return {
-      ok: await (route.needs === 'copy'
-        ? route.answer(parts, visitor, studentOf(visitor, student), call)
-        : route.answer(parts, visitor))
+      ok: await ('ofCopy' in route
+        ? route.ofCopy(parts, visitor, studentOf(visitor, student), call)
+        : route.ofClass(parts, visitor, call))
     }
   } catch (error: unknown) {
     const { message, remedy } = disclose(visitor, error)

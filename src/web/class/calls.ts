@@ -13,8 +13,8 @@ export const listenerDescriptor = 3
 
 /** Longest text in a call, characters. No valid token, path or name is as long. */
 export const maxCallText = 256
-/** Enough for five texts in which every character is escaped. */
-export const maxCallBytes = 8_192
+/** Enough for six texts in which every character is escaped. */
+export const maxCallBytes = 10_240
 export const maxConnections = 8_192
 
 const text = z.string().max(maxCallText)
@@ -56,7 +56,9 @@ export const callSchema: z.ZodType<Call> = z.discriminatedUnion('kind', [
     entity: text.exactOptional(),
     to: text.exactOptional(),
     ipv6: z.boolean().exactOptional(),
-    number: z.int().exactOptional()
+    number: z.int().exactOptional(),
+    requestId: text.exactOptional(),
+    use: z.enum(['best', 'last']).exactOptional()
   }),
   z.strictObject({ kind: z.literal('capture'), key: text, student: text, part: text }),
   z.strictObject({

@@ -61,6 +61,12 @@ export class Consoles {
     })
   }
 
+  /** Closes the consoles of a machine, or of all, before a stop. Its host would report that it was stopped or moved. */
+  closeIn({ id }: Student, machine?: string): void {
+    for (const [socket, { kind, student, entity }] of this.#open)
+      if (kind === 'console' && student.id === id && entity === (machine ?? entity)) socket.destroy()
+  }
+
   /** Closes the consoles that their links no longer open, and all of them if the links cannot be read. */
   async closeEnded(): Promise<void> {
     const open = [...this.#open]

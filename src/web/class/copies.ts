@@ -45,7 +45,7 @@ export class Copies {
   }
 
   taskOf(student: Student): ReturnType<Coursework['task']> {
-    return this.#reuse(`task ${student.key}`, () => this.#coursework.task(student))
+    return this.#reuse(`task ${student.key} ${student.version}`, () => this.#coursework.task(student))
   }
 
   /** Returns the stored results, which are not redacted. */

@@ -1,7 +1,7 @@
 /** Decides what a token opens. The files are read for each decision, so a withdrawal needs no message to the server. */
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
-import { type Link, studentsOf } from '#core/class/links.ts'
+import { canManage, type Link, studentsOf } from '#core/class/links.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 import { LinkFiles } from '#class/link-files.ts'
 import { StudentError } from '#class/copies.ts'
@@ -71,4 +71,13 @@ export function studentOf({ students }: Visitor, id: unknown): Student {
   const student = students.find((one) => one.id === id)
   if (student === undefined) throw new Refusal('this link does not open that copy', 'open your own link')
   return student
+}
+
+/** Throws {@link Refusal} unless a teacher's link may manage its class. */
+export function assertCanManage({ link }: Visitor, name: string): void {
+  if (!canManage(link))
+    throw new Refusal(
+      'this link is from an earlier release',
+      `get a new one with \`violin class links ${name} --teacher\``
+    )
 }

@@ -1,78 +1,79 @@
 /** All requests that the server of a class answers. Only the link decides which VIOLIN a request reaches. */
-import type { CheckRun, ClassAnswers, HandIn, ProgressRow, StoredRun } from '#api/pages/class-page.ts'
+import type { ClassAnswers } from '#api/pages/class-page.ts'
 import type { Service } from '#api/contract.ts'
-import type { Student } from '#core/class/class.ts'
-import type { Result } from '#core/class/results.ts'
-import type { Coursework } from '#class/coursework.ts'
+import type { Outcome, Student } from '#core/class/class.ts'
+import { canManage } from '#core/class/links.ts'
+import type { Coursework, MachineChange } from '#class/coursework.ts'
+import type { CopyChange, Management } from '#class/management.ts'
 import type { RouteCall } from './calls.ts'
-import type { CheckRuns } from './check-runs.ts'
-import type { Consoles } from './consoles.ts'
-import type { Copies, Redact } from './copies.ts'
-import { disclose, type Guard, Refusal, type Visitor } from './guard.ts'
+import { assertCanManage, Refusal, type Visitor } from './guard.ts'
 import type { Quotas } from './quotas.ts'
+import { progress, publicRun, recordOf, redactorFor, type ReportParts } from './reports.ts'
 import { traceCopy } from './trace.ts'
 
-export interface RouteParts {
+export interface RouteParts extends ReportParts {
   /** Name of the class. */
   readonly name: string
   readonly service: Pick<Service, 'list' | 'trace'>
   readonly coursework: Coursework
+  readonly management: Management
   readonly quotas: Quotas
-  readonly guard: Guard
-  readonly copies: Copies
-  readonly runs: CheckRuns
-  readonly consoles: Consoles
 }
 
-/** `copy`: the request names a student, and the link must open that student's copy. */
-export type Route<Answer> =
+/**
+ * `manager`: a teacher's link with `canManage`. With `ofCopy`, the request names a student, and the link must open that
+ * student's copy.
+ */
+export type Route<Answer> = { readonly needs: 'link' | 'teacher' | 'manager' } & (
+  | { readonly ofClass: (parts: RouteParts, visitor: Visitor, call: RouteCall) => Answer | Promise<Answer> }
   | {
-      readonly needs: 'link' | 'teacher'
-      readonly answer: (parts: RouteParts, visitor: Visitor) => Answer | Promise<Answer>
-    }
-  | {
-      readonly needs: 'copy'
-      readonly answer: (
+      readonly ofCopy: (
         parts: RouteParts,
         visitor: Visitor,
         student: Student,
         call: RouteCall
       ) => Answer | Promise<Answer>
     }
+)
 
 export const routes: { readonly [Name in keyof ClassAnswers]: Route<ClassAnswers[Name]> } = {
   visit: {
     needs: 'link',
-    answer: ({ name }, { link, isTeacher, students }) => ({
+    ofClass: ({ name }, { link, isTeacher, students }) => ({
       class: name,
       student: isTeacher ? null : (students[0] as Student).id,
+      canManage: canManage(link),
       expiresAt: new Date(link.expiresMs).toISOString()
     })
   },
   copy: {
-    needs: 'copy',
-    answer: async (parts, visitor, student) => {
+    needs: 'link',
+    ofCopy: async (parts, visitor, student) => {
       const { show, stats } = await parts.copies.stateOf(student)
-      return { name: student.name, show, stats, ...(await recordOf(parts, visitor, student)) }
+      const { name, version = 0 } = student
+      return { name, version, show, stats, ...(await recordOf(parts, visitor, student)) }
     }
   },
   check: {
-    needs: 'copy',
-    answer: async (parts, visitor, student) => {
+    needs: 'link',
+    ofCopy: async (parts, visitor, student) => {
       parts.runs.start(student, visitor)
       return (await recordOf(parts, visitor, student)).run
     }
   },
   handIn: {
-    needs: 'copy',
-    answer: ({ runs }, { isTeacher }, student) => {
+    needs: 'link',
+    ofCopy: async ({ guard, copies, runs }, { isTeacher }, student, { requestId = '' }) => {
       if (isTeacher) throw new Refusal('the teacher’s link cannot hand in', 'ask the student to hand in')
-      return { at: new Date(runs.handIn(student)).toISOString() }
+      const atMs = guard.now()
+      // The first request may have reached an earlier server.
+      const stored = (await copies.resultsOf(student)).find((one) => one.requestId === requestId)
+      return { at: new Date(stored?.atMs ?? runs.handIn(student, atMs, requestId)).toISOString() }
     }
   },
   work: {
-    needs: 'copy',
-    answer: async (parts, visitor, student, { number }) => {
+    needs: 'link',
+    ofCopy: async (parts, visitor, student, { number }) => {
       using _ = parts.quotas.take(visitor, 'views of hand-ins')
       const result = (await parts.copies.resultsOf(student)).find((one) => one.number === number)
       if (result?.kind !== 'hand-in')
@@ -81,103 +82,95 @@ export const routes: { readonly [Name in keyof ClassAnswers]: Route<ClassAnswers
       return { ...publicRun(result, await redactorFor(parts, visitor, student)), files }
     }
   },
-  task: { needs: 'copy', answer: ({ copies }, _, student) => copies.taskOf(student) },
-  losses: {
-    needs: 'copy',
-    answer: async ({ quotas, copies, coursework }, visitor, student, { entity }) => {
-      using _ = quotas.take(visitor, 'previews of restarts')
-      return await coursework.losses(student, (await copies.machineOf(student, entity)).name)
+  task: {
+    needs: 'link',
+    ofCopy: async ({ quotas, copies }, visitor, student) => {
+      using _ = quotas.take(visitor, 'views of the task')
+      return await copies.taskOf(student)
     }
   },
-  restart: {
-    needs: 'copy',
-    answer: async ({ quotas, copies, runs, coursework }, visitor, student, { entity }) => {
-      using _ = quotas.take(visitor, 'restarts')
-      const { name } = await copies.machineOf(student, entity)
-      if (runs.isHandingIn(student))
-        throw new Refusal('a hand-in of this copy is in progress', 'restart when it is stored')
-      await coursework.restart(student, name)
-      return null
-    }
-  },
+  losses: lossesRoute('restart'),
+  restart: restartRoute('restart'),
+  resetLosses: lossesRoute('reset'),
+  resetMachine: restartRoute('reset'),
   trace: {
-    needs: 'copy',
-    answer: async (parts, visitor, student, call) => {
+    needs: 'link',
+    ofCopy: async (parts, visitor, student, call) => {
       using _ = parts.quotas.take(visitor, 'traces')
       return await traceCopy(parts, student, call)
     }
   },
-  progress: { needs: 'teacher', answer: progress },
+  progress: { needs: 'teacher', ofClass: progress },
   checkAll: {
     needs: 'teacher',
-    answer: (parts, visitor) => {
+    ofClass: (parts, visitor) => {
       for (const student of visitor.students) if (student.violin !== null) parts.runs.start(student, visitor)
       return progress(parts, visitor)
+    }
+  },
+  grades: { needs: 'manager', ofClass: ({ management }, _, { use = 'last' }) => management.grades(use) },
+  pause: copyRoute('pause'),
+  resume: copyRoute('resume'),
+  pauseAll: classRoute('pause'),
+  resumeAll: classRoute('resume'),
+  trashWarnings: {
+    needs: 'manager',
+    ofCopy: ({ management }, _, student) => management.trashWarnings(student)
+  },
+  resetCopy: copyRoute('reset')
+}
+
+function lossesRoute(change: MachineChange): Route<readonly string[]> {
+  return {
+    needs: 'link',
+    ofCopy: async ({ quotas, copies, coursework }, visitor, student, { entity }) => {
+      using _ = quotas.take(visitor, 'previews of restarts')
+      return await coursework.losses(student, (await copies.machineOf(student, entity)).name, change)
     }
   }
 }
 
-async function recordOf(
-  parts: RouteParts,
-  visitor: Visitor,
-  student: Student
-): Promise<{ readonly run: CheckRun; readonly handIns: readonly HandIn[] }> {
-  // The queue is read first, so a run that has left it is among the results.
-  const run = parts.runs.runOf(student, (error) => {
-    const { message, remedy } = disclose(visitor, error)
-    return `${message}; ${remedy}`
-  })
-  const results = await parts.copies.resultsOf(student)
-  const last = results.at(-1)
+function restartRoute(change: MachineChange): Route<null> {
   return {
-    run: {
-      ...run,
-      last: last === undefined ? null : publicRun(last, await redactorFor(parts, visitor, student))
-    },
-    handIns: results.filter(({ kind }) => kind === 'hand-in').map(summaryOf)
+    needs: 'link',
+    ofCopy: async (parts, visitor, student, { entity }) => {
+      const { quotas, copies, runs, consoles, coursework } = parts
+      if (change === 'reset' && visitor.isTeacher) assertCanManage(visitor, parts.name)
+      using _ = quotas.take(visitor, 'restarts')
+      const { name } = await copies.machineOf(student, entity)
+      if (runs.isHandingIn(student))
+        throw new Refusal('a hand-in of this copy is in progress', `${change} when it is stored`)
+      consoles.closeIn(student, name)
+      runs.noteRestart(student)
+      await coursework.restart(student, name, change).finally(() => runs.noteRestart(student))
+      return null
+    }
   }
 }
 
-async function redactorFor(
-  { copies }: RouteParts,
-  { isTeacher }: Visitor,
-  student: Student
-): Promise<Redact> {
-  return isTeacher ? (text) => text : (await copies.stateOf(student)).redact
-}
-
-function summaryOf({ number, atMs, version, report: { passed, points, maxPoints } }: Result): HandIn {
-  return { number, at: new Date(atMs).toISOString(), version, passed, points, maxPoints }
-}
-
-function publicRun(result: Result, redact: Redact): StoredRun {
-  const results = result.report.results.map((one) => ({ ...one, detail: redact(one.detail) }))
-  return { ...summaryOf(result), results, note: redact(result.note) }
-}
-
-async function progress(parts: RouteParts, visitor: Visitor): Promise<ProgressRow[]> {
-  const { service, guard, consoles } = parts
-  const violins = new Map((await service.list({})).map((row) => [row.id, row]))
-  const links = await guard.links.list()
-  const holders = new Set(
-    links.filter(({ expiresMs }) => guard.now() < expiresMs).map(({ holder }) => holder)
-  )
-  const rows: ProgressRow[] = []
-  for (const student of visitor.students) {
-    const { state = 'missing', entities = 0, running = 0 } = violins.get(student.violin ?? '') ?? {}
-    const { run, handIns } = await recordOf(parts, visitor, student)
-    const last = handIns.at(-1)
-    rows.push({
-      student: student.id,
-      name: student.name,
-      state,
-      entities,
-      running,
-      hasLink: holders.has(student.id),
-      consoles: consoles.countOf(student),
-      handIns: last === undefined ? null : { count: handIns.length, last },
-      run
-    })
+function copyRoute(change: CopyChange): Route<readonly Outcome[]> {
+  return {
+    needs: 'manager',
+    ofCopy: (parts, visitor, student) => changeCopies(parts, visitor, change, [student])
   }
-  return rows
+}
+
+function classRoute(change: CopyChange): Route<readonly Outcome[]> {
+  return {
+    needs: 'manager',
+    ofClass: (parts, visitor) => changeCopies(parts, visitor, change, visitor.students)
+  }
+}
+
+async function changeCopies(
+  { quotas, runs, consoles, management }: RouteParts,
+  visitor: Visitor,
+  change: CopyChange,
+  students: readonly Student[]
+): Promise<readonly Outcome[]> {
+  using _ = quotas.take(visitor, 'changes of copies')
+  // An accepted hand-in needs the running machines.
+  await Promise.all(students.map((student) => runs.untilHandedIn(student)))
+  if (change !== 'resume') for (const student of students) consoles.closeIn(student)
+  return await management.change(change, students)
 }

@@ -67,15 +67,14 @@ export async function serveHttps(certificate: Certificate): Promise<void> {
 
 async function respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { method, url = '/', headers } = request
-  if (method === 'GET') return sendFile(response, classFiles, url === '/' ? 'class.html' : url.slice(1))
+  if (method === 'GET') return sendPage(response, url)
   if (method !== 'POST' || !isOwnOrigin(headers, 'https'))
     return refuse(response, 403, 'only the page of the class may send requests')
   if (Number(headers['content-length'] ?? Infinity) > maxRequestBytes)
     return refuse(response, 413, `a request needs a length of at most ${maxRequestBytes} bytes`)
-  const { student, entity, to, ipv6, number } = Object(parseJson(await text(request))) as Record<
-    string,
-    unknown
-  >
+  const { student, entity, to, ipv6, number, requestId, use } = Object(
+    parseJson(await text(request))
+  ) as Record<string, unknown>
   // A restart can take longer than a connection may be idle.
   request.socket.setTimeout(0)
   const { answer, socket } = await callBroker({
@@ -86,12 +85,22 @@ async function respond(request: IncomingMessage, response: ServerResponse): Prom
     entity: asCallText(entity),
     to: asCallText(to),
     ipv6: ipv6 === true,
-    number: Number.isSafeInteger(number) ? Number(number) : -1
+    number: Number.isSafeInteger(number) ? Number(number) : -1,
+    requestId: asCallText(requestId),
+    use: use === 'best' ? 'best' : 'last'
   })
   socket.destroy()
   request.socket.setTimeout(idleTimeoutMs)
   if ('status' in answer) return refuse(response, answer.status, answer.message, answer.remedy)
   response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(answer))
+}
+
+/** Mail programs add queries and punctuation to a link. Its token still works, so every other path gets the page, too. */
+function sendPage(response: ServerResponse, url: string): Promise<void> {
+  const name = url.replace(/\?.*/, '').slice(1)
+  if (classFiles.includes(name)) return sendFile(response, classFiles, name)
+  response.statusCode = name === '' ? 200 : 404
+  return sendFile(response, classFiles, 'class.html')
 }
 
 /** Serves a console or a capture. Throws the refusal of the broker. */

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import { courseworkOf } from '#class/coursework.ts'
+import { managementOf } from '#class/management.ts'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { type Address, formatAddress } from './address.ts'
 import { type BrokerOptions, type ServedClasses, startBroker } from './broker.ts'
@@ -25,7 +26,8 @@ export interface ClassServer extends JailedServer {
 }
 
 export function brokerOptionsOf(service: Service, dir: string, name: string): BrokerOptions {
-  return { dir, name, service, coursework: courseworkOf(service, dir, name), now: Date.now }
+  const coursework = courseworkOf(service, dir, name)
+  return { dir, name, service, coursework, management: managementOf(service, dir, name), now: Date.now }
 }
 
 /** As {@link serveClasses}, for one class. */

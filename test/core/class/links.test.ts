@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { describe, it } from 'node:test'
 import type { ProgressRow } from '#api/pages/class-page.ts'
 import { classFolder, writeClass } from '#store/classes/class-file.ts'
-import { checkPauseMs, maxCheckRuns } from '#web/class/check-runs.ts'
+import { checkPauseMs, maxCheckRuns, maxOpenHandIns } from '#web/class/check-runs.ts'
 import { maxConsoles, maxLinkCaptures, maxMachineConsoles } from '#web/class/consoles.ts'
 import { maxMinuteRequests } from '#web/class/quotas.ts'
 import { defaultLinkMs } from '#core/class/links.ts'
@@ -147,27 +147,41 @@ describe('the limits of a link', () => {
     assert.match(await check(), /"running".*"points":10/)
   })
 
-  it('drop no hand-in during a run, a pause or the end of the server, and keep its time', async () => {
+  it('drop no hand-in during a run, a pause or the end of the server, and store a resent request once', async () => {
     await using stack = new AsyncDisposableStack()
     const room = await openRoom(stack, ['Alice'])
     const alice = await room.tokenOf('alice')
-    const ask = async (route: string): Promise<string> =>
-      (await room.send(`/class/${route}`, alice, { student: 'alice', entity: 'pc1' })).text
+    const ask = async (route: string, requestId = ''): Promise<string> =>
+      (await room.send(`/class/${route}`, alice, { student: 'alice', entity: 'pc1', requestId })).text
     const results = Promise.withResolvers<ReturnType<typeof resultsOf>>()
     room.check = () => results.promise
     await ask('check')
     const times = [room.nowMs, room.nowMs + 1_000].map((ms) => new Date(ms).toISOString())
-    const first = await ask('handIn')
+    const first = await ask('handIn', 'first')
     room.nowMs += 1_000
-    assert.equal(await ask('handIn'), first)
+    assert.equal(await ask('handIn', 'first'), first)
+    assert.notEqual(await ask('handIn', 'second'), first)
     assert.match(await ask('copy'), /"isHandingIn":true.*"handIns":\[\]/)
     assert.match(await ask('restart'), /a hand-in of this copy is in progress/)
     results.resolve(resultsOf(4))
-    await ask('handIn')
     room.nowMs += 1_000
     await room.restart()
+    assert.equal(await ask('handIn', 'first'), first)
     assert.match(await ask('copy'), new RegExp(`"handIns":.*${times.join('.*')}`))
     assert.equal((await progressOf(room))[0]?.handIns?.count, 2)
+  })
+
+  it('bound the hand-ins that wait', async () => {
+    await using stack = new AsyncDisposableStack()
+    const room = await openRoom(stack, ['Alice'])
+    const alice = await room.tokenOf('alice')
+    const results = Promise.withResolvers<ReturnType<typeof resultsOf>>()
+    room.check = () => results.promise
+    const handIn = async (): Promise<string> =>
+      (await room.send('/class/handIn', alice, { student: 'alice' })).text
+    for (let count = 0; count < maxOpenHandIns; count++) assert.match(await handIn(), /"at"/)
+    assert.match(await handIn(), /4 hand-ins of this copy are in progress/)
+    results.resolve(resultsOf(4))
   })
 
   it('bound captures, traces and restarts', async () => {

@@ -44,7 +44,7 @@ checks:
 async function losses(entity: string): Promise<readonly string[]> {
   const [ada] = (await readClass(teacher.folder, 'ex')).students
   const coursework = courseworkOf(connectApi(join(teacher.folder, 'api.sock')), teacher.folder, 'ex')
-  return coursework.losses(ada ?? assert.fail(), entity)
+  return coursework.losses(ada ?? assert.fail(), entity, 'restart')
 }
 
 test('a restart would lose what was typed, and nothing that the exercise or a saved file sets', async () => {
@@ -200,7 +200,8 @@ checks: { report: { from: ${name}, run: ls /root, contains: report, deadline: 0s
   await inside(teacher, 'slow-ada/a', 'touch', '/root/report')
   const ada = (await readClass(teacher.folder, 'slow')).students[0] ?? assert.fail()
   const coursework = courseworkOf(connectApi(teacher.api), teacher.folder, 'slow')
-  const handIn = () => coursework.run(ada, 'hand-in', new AbortController().signal, Date.now())
+  const handIn = () =>
+    coursework.run(ada, { kind: 'hand-in', atMs: Date.now() }, new AbortController().signal)
   writeSlow('b', 5)
   const child = teacher.spawn(teacher.violinArgv('class', 'update', 'slow', '--yes'))
   await until(

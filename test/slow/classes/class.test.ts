@@ -128,6 +128,20 @@ test('a paused copy is neither graded nor collected, and the others are', async 
   refused(await run('class', 'collect', 'ex'), /ex.work\/ada already exists/)
 })
 
+test('typed settings outlast a repeated pause, and a start by another command', async () => {
+  const routes = (): Promise<string> => inside(teacher, 'ex-ada/a', 'ip', 'route')
+  await inside(teacher, 'ex-ada/a', 'ip', 'route', 'add', '10.77.0.0/16', 'dev', 'eth0')
+  succeeded(await run('class', 'pause', 'ex', '--student', 'ada'))
+  await teacher.violin('start', 'ex-ada')
+  refused(await run('class', 'grade', 'ex', '--student', 'ada'), /not graded: ada/)
+  for (const verb of ['pause', 'pause', 'resume'])
+    succeeded(await run('class', verb, 'ex', '--student', 'ada'))
+  assert.match(await routes(), /10.77.0.0\/16/)
+  await inside(teacher, 'ex-ada/a', 'ip', 'route', 'del', '10.77.0.0/16')
+  succeeded(await run('class', 'resume', 'ex', '--student', 'ada'))
+  assert.doesNotMatch(await routes(), /10.77/)
+})
+
 test('`save` finds the variable in the name of a copy', async () => {
   succeeded(await run('save', 'ex-ada'))
   assert.equal(read('answer'), 'ada\n')

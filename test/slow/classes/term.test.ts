@@ -1,15 +1,13 @@
 /** Plays a term of a class with real daemons and a browser. Each test continues the one before. */
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
 import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Page } from 'playwright-core'
 import type { CheckReport } from '#core/spec/check.ts'
 import type { LabHost } from '#test-mesh/host.ts'
-import { busyboxPath } from '#process/guest-system.ts'
 import { openBrowser, openPage } from '../dashboard/browser.ts'
+import { relayTo } from './relay.ts'
 import { inside, meshOf, refused, succeeded, until } from '../../support/world.ts'
 
 const stack = new AsyncDisposableStack()
@@ -23,16 +21,7 @@ const read = (name: string): string => readFileSync(join(cwd, name), 'utf8')
 const run = (line: string) => host.runViolin(line.split(' '), { cwd })
 const violin = async (line: string) => succeeded(await run(line))
 
-// The browser runs outside the lab, so this port leads to the same one of the teacher's host.
-const relay = createServer((socket) => {
-  const { stdin, stdout } = host.spawn([busyboxPath, 'nc', '127.0.0.1', String(port)])
-  assert.ok(stdin && stdout)
-  for (const stream of [socket, stdin]) stream.on('error', () => socket.destroy())
-  stdout.pipe(socket).pipe(stdin)
-})
-await once(relay.listen(0, '127.0.0.1'), 'listening')
-stack.defer(() => void relay.close())
-const { port } = relay.address() as AddressInfo
+const port = await relayTo(() => host, stack)
 const browser = await openBrowser(stack)
 
 function writeExercise(web: string): void {
@@ -74,7 +63,7 @@ async function visit(student: string, work: (page: Page) => Promise<unknown>): P
   await work((await openPage(browser, links.get(student) ?? '', { width: 1280, height: 800 }, own)).page)
 }
 
-function handIn(student: string, script: string): Promise<void> {
+function handIn(student: string, script: string, isAsked = false): Promise<void> {
   return visit(student, async (page) => {
     await page.click('.node[data-entity="pc"]')
     const terminal = page.frameLocator('.console')
@@ -84,6 +73,7 @@ function handIn(student: string, script: string): Promise<void> {
     await page.getByRole('button', { name: 'History' }).click()
     const earlier = await page.locator('[data-hand-in]').count()
     await page.getByRole('button', { name: 'Hand in', exact: true }).click()
+    if (isAsked) await page.getByRole('button', { name: 'Hand in anyway' }).click()
     await page.locator('[data-hand-in]').nth(earlier).waitFor()
   })
 }
@@ -127,7 +117,7 @@ test('a reboot costs no points, and the pages return by themselves', async () =>
   assert.match(graded.stderr, /ada: 0\/10 now, but 10\/10 in the hand-in/)
   assert.equal(read('grades.csv'), before)
   assert.deepEqual(await points('--use last'), [10, 3])
-  await handIn('bob', `${address}; ${route}`)
+  await handIn('bob', `${address}; ${route}`, true)
 })
 
 test('a late student gets the corrected exercise, and the others are graded by theirs until the update', async () => {
@@ -171,7 +161,7 @@ test("no link reaches another's copy", () =>
 
 test('a hand-in after the deadline is named, and does not count', async () => {
   deadline = new Date().toISOString()
-  await handIn('cem', `${address}; ${route}`)
+  await handIn('cem', `${address}; ${route}`, true)
   assert.deepEqual(await points(`--before ${deadline} -o grades.csv`), [10, 10, 3])
   assert.match(read('grades.csv'), /\nada,.*version 1.*\n.*\ncem,.*version 2.*late: 10\/10/)
   assert.deepEqual(await points('--use best'), [10, 10, 10])

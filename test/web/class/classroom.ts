@@ -1,6 +1,7 @@
 /** Serves a class on loopback, over a daemon in memory whose consoles echo. */
+import { hash } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import { tmpdir } from 'node:os'
@@ -21,7 +22,7 @@ import { interfaceBlock } from '#frame/pcapng.ts'
 import { answeredTrace } from '../../core/trace/traces.ts'
 import { blockOf, frameWith } from '../../packet/frames.ts'
 import { scriptedDaemon, showOf } from '../../slow/dashboard/network.ts'
-import { type Exercise, memoryCoursework } from './coursework.ts'
+import { type Exercise, memoryCoursework, memoryManagement } from './coursework.ts'
 
 export function classOf(names: readonly string[]): Class {
   const students = names.map((name): Student => {
@@ -124,7 +125,10 @@ export interface Room extends Exercise {
   trace: () => Promise<Trace>
   /** Returns the token of a student's link; null: the teacher's. */
   tokenOf(id: string | null): Promise<string>
-  restart(): Promise<void>
+  /** Stores a teacher's link as release 0.6.0 did, and returns its token. */
+  formerTeacherToken(): Promise<string>
+  /** Calls `whileDown` before the server returns on its port. */
+  restart(whileDown?: () => Promise<void>): Promise<void>
   send(
     path: string,
     token: string,
@@ -142,7 +146,8 @@ export async function openRoom(
 ): Promise<Room> {
   const dir = await mkdtemp(join(tmpdir(), 'violin-classroom-'))
   stack.defer(() => rm(dir, { recursive: true, force: true }))
-  const content = classOf(names)
+  const enrolled = classOf(names)
+  const content = { ...enrolled, students: enrolled.students.map((one) => ({ ...one, version: 1 })) }
   await writeClass(dir, content)
   const certificate = await selfSignedCertificate(dir, '127.0.0.1', Date.now())
   const calls: string[] = []
@@ -159,6 +164,7 @@ export async function openRoom(
       () => room.trace()
     ),
     coursework: memoryCoursework(() => room, calls),
+    management: memoryManagement(calls),
     now: () => room.nowMs
   }
   let server = await serveClass(options)
@@ -177,16 +183,24 @@ export async function openRoom(
     tokenOf: async (id) => {
       return (await room.links.issue([id], room.nowMs)).links[0]?.token ?? ''
     },
-    restart: async () => {
+    formerTeacherToken: () => storeFormerLink(classFolder(dir, content.name), room.nowMs),
+    restart: async (whileDown) => {
       await server[Symbol.asyncDispose]()
-      server = await serveClass(options)
-      room.origin = `https://127.0.0.1:${server.port}`
+      await whileDown?.()
+      server = await serveClass({ ...options, listen: { ...options.listen, port: server.port } })
     },
     send: (path, token, body = {}, more = {}) =>
       send(room.origin, certificate.cert, { path, token, body, ...more }),
     open: (request) => openSocket(room.origin, certificate.cert, request)
   }
   return room
+}
+
+async function storeFormerLink(folder: string, nowMs: number): Promise<string> {
+  const link = { token: 'former-teacher', holder: null, expiresMs: nowMs + 3_600_000 }
+  await mkdir(join(folder, 'links'), { recursive: true })
+  await writeFile(join(folder, 'links', `${hash('sha256', link.token)}.json`), JSON.stringify(link))
+  return link.token
 }
 
 /** Records the calls of all methods, also of those that the server should not know. */

@@ -1,6 +1,7 @@
 /** The coursework of a class in memory. */
 import { StudentError } from '#class/copies.ts'
 import type { Coursework } from '#class/coursework.ts'
+import type { Management } from '#class/management.ts'
 import { reportOf } from '#core/checks/report.ts'
 import type { Student } from '#core/class/class.ts'
 import type { Result } from '#core/class/results.ts'
@@ -17,12 +18,18 @@ export interface Exercise {
 export function memoryCoursework(exercise: () => Exercise, calls: string[]): Coursework {
   const stored = new Map<string, readonly Result[]>()
   return {
-    async run(student, kind, signal, atMs) {
-      calls.push(`${kind} ${student.violin}`)
+    async run(student, request, signal) {
+      calls.push(`${request.kind} ${student.violin}`)
       const report = reportOf('secret', await exercise().check(student))
       signal.throwIfAborted()
       const earlier = stored.get(student.id) ?? []
-      const result = { number: earlier.length + 1, kind, atMs, version: 1, report, note: '' }
+      const result = {
+        number: earlier.length + 1,
+        ...request,
+        version: student.version ?? 0,
+        report,
+        note: ''
+      }
       stored.set(student.id, [...earlier, result])
       return result
     },
@@ -31,12 +38,30 @@ export function memoryCoursework(exercise: () => Exercise, calls: string[]): Cou
         throw new StudentError('an update has yet to return your work', 'wait')
     },
     results: async ({ id }) => stored.get(id) ?? [],
-    task: async () => ({ version: 1, text: exercise().task }),
+    task: async ({ version = 0 }) => ({ version, text: exercise().task, files: [] }),
     work: async ({ id }) => [{ path: 'r1/frr.conf', text: `! <b>${id}</b>\nrouter ospf\n` }],
     async losses({ violin }) {
       calls.push(`losses ${violin}`)
       return ['the address 10.0.0.9/24 of eth0']
     },
-    restart: async ({ violin }) => void calls.push(`restart ${violin}`)
+    restart: async ({ violin }, _, change) => void calls.push(`${change} ${violin}`)
+  }
+}
+
+/** Adds each action to `calls`. */
+export function memoryManagement(calls: string[]): Management {
+  return {
+    async grades(use) {
+      calls.push(`grades ${use}`)
+      return 'id,name\n'
+    },
+    async change(change, students) {
+      for (const { violin } of students) calls.push(`${change} ${violin}`)
+      return students.map(({ id, copy }) => ({ id, copy, problem: null, warnings: [] }))
+    },
+    async trashWarnings({ violin }) {
+      calls.push(`forecastTrash ${violin}`)
+      return []
+    }
   }
 }

@@ -14,7 +14,7 @@ import { captureOf, consoleOf, openRoom, resultsOf, type Room, secretTrace } fro
 await fileNeeds('bubblewrap')
 
 /** A route that is added later gets no answer for a student until it is listed here. */
-const studentRoutes = 'visit copy check handIn work task losses restart trace'
+const studentRoutes = 'visit copy check handIn work task losses restart resetLosses resetMachine trace'
   .split(' ')
   .map((name) => `/class/${name}`)
 /** With these, every route has a valid request. */
@@ -62,7 +62,9 @@ describe('the link of a student', () => {
   const foreignCalls = (): string[] =>
     room.calls.filter(
       (call) =>
-        !/^(show|stats|session|captureHosts|trace|check|hand-in|losses|restart) id-ospf-alice$/.test(call)
+        !/^(show|stats|session|captureHosts|trace|check|hand-in|losses|restart|reset) id-ospf-alice$/.test(
+          call
+        )
     )
 
   it('gets an answer only from the listed routes, and only about the own copy', async () => {
@@ -171,6 +173,8 @@ describe('the link of a student', () => {
       for (const [route, field] of [
         ['losses', 'entity'],
         ['restart', 'entity'],
+        ['resetLosses', 'entity'],
+        ['resetMachine', 'entity'],
         ['trace', 'entity'],
         ['trace', 'to']
       ] as const)
@@ -181,7 +185,7 @@ describe('the link of a student', () => {
       for (const part of [name, `${name}:eth0`, `pc1:${name}`])
         assert.doesNotMatch(await (await room.open(captureOf(alice, 'alice', part))).closed, forbidden)
     }
-    assert.doesNotMatch(room.calls.join(), /losses|restart|trace|capture|session/)
+    assert.doesNotMatch(room.calls.join(), /losses|restart|reset|trace|capture|session/)
   })
 
   it('captures a vNIC of the own copy until the page ends the capture', async () => {

@@ -11,12 +11,13 @@ import { makeFolder, placeFolder } from '#process/durable.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { type Command, defineCommand } from '../../base/command.ts'
 import { cannotWrite } from '#client/base/user-file.ts'
-import { assertUpdateFinished } from '#class/update/unfinished.ts'
+import { assertWorkReturned } from '#class/update/unfinished.ts'
 import { ownMachines } from '#client/input/names.ts'
 import { durationFlag, jsonFlag, parsedFlag, textFlag } from '../../base/flags.ts'
 import { choiceFlags, choiceOf, chooseStudents, classArgument, studentFlag } from './arguments.ts'
 import { getCopy, stateOf, type Warn } from '#class/copies.ts'
-import { describeResult, forEachCopy, reportOutcomes } from './outcomes.ts'
+import { describeResult } from '#class/stored-grade.ts'
+import { forEachCopy, reportOutcomes } from './outcomes.ts'
 import { packWork } from '#class/pack-work.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 import { unpackWork, writeWorkFile } from '#class/unpack-work.ts'
@@ -59,7 +60,7 @@ export const collect: Command = defineCommand({
     const outcomes = await forEachCopy(students, `collecting ${name}`, async (student, warn) => {
       const collecting = { folder, paths: path, timeoutMs: timeout, warn }
       if (choice !== null) return collectStored(files, student, choice, collecting)
-      await assertUpdateFinished(this.dir, name, student)
+      await assertWorkReturned(this.dir, name, student)
       return collectCopy(this.service, student, collecting)
     })
     reportOutcomes(folder, outcomes, 'collected', json)

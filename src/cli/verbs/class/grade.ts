@@ -4,20 +4,20 @@ import type { Warn } from '#class/copies.ts'
 import { checksOfFile, readCopyChecks } from '#class/exercise.ts'
 import { lostGrades } from '#class/lost-grades.ts'
 import { measureCopy } from '#class/measure.ts'
+import { describeResult, storedGrade } from '#class/stored-grade.ts'
 import { CopyVersions } from '#class/versions.ts'
 import { parseDuration } from '#client/base/duration.ts'
-import { formatMoment } from '#client/base/moment.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
 import { reportFileNote } from '#client/input/file-notes.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { formatGrades, type Grade } from '#core/class/grades.ts'
-import { chooseResult, isWorse, overtimeWarning, pointsText, type ResultChoice } from '#core/class/results.ts'
+import { chooseResult, isWorse, pointsText, type ResultChoice } from '#core/class/results.ts'
 import type { Check } from '#core/spec/check.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
-import { assertUpdateFinished } from '#class/update/unfinished.ts'
+import { assertWorkReturned } from '#class/update/unfinished.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { print, printJson, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
@@ -25,7 +25,7 @@ import { type Command, defineCommand, type FlagsOf } from '../../base/command.ts
 import type { Context } from '../../base/context.ts'
 import { jsonFlag, parsedFlag, textFlag } from '../../base/flags.ts'
 import { checksFlag, choiceFlags, choiceOf, chooseStudents, classArgument, studentFlag } from './arguments.ts'
-import { describeResult, forEachCopy, throwIfFailed } from './outcomes.ts'
+import { forEachCopy, throwIfFailed } from './outcomes.ts'
 
 const gradeFlags = {
   output: textFlag('FILE', 'Write the points of each check to this CSV file'),
@@ -90,25 +90,7 @@ function retryTime(text: string): number {
 
 function fromResults(folder: string, choice: ResultChoice): Grader {
   const files = new ResultFiles(folder)
-  return async (student, warn) => {
-    const results = await files.list(student.id)
-    const result = chooseResult(results, choice)
-    const late = results.findLast(
-      ({ kind, atMs }) => kind === 'hand-in' && atMs >= (choice.beforeMs ?? Infinity)
-    )
-    const overtime = result && overtimeWarning(result, results, choice)
-    const remarks = [
-      ...(result === null ? ['no result'] : []),
-      ...(result !== null && choice.use === 'last' && result.kind !== 'hand-in'
-        ? ['no hand-in, so the best run counts']
-        : []),
-      ...(overtime === null ? [] : [overtime]),
-      ...(late === undefined ? [] : [`late: ${pointsText(late.report)} at ${formatMoment(late.atMs)}`])
-    ]
-    for (const remark of remarks) warn(remark)
-    const note = [result && describeResult(result), result?.note, ...remarks].filter(Boolean).join('; ')
-    return { student, report: result?.report ?? null, note, ...(result && { result }) }
-  }
+  return (student, warn) => storedGrade(files, choice, student, warn)
 }
 
 async function measuring(
@@ -128,7 +110,7 @@ async function measuring(
   const checks = new Map<Student, readonly Check[]>()
   for (const one of students) checks.set(one, named.get(one) || (await ownChecks(versions, stored, one)))
   return async (student, warn) => {
-    await assertUpdateFinished(dir, name, student)
+    await assertWorkReturned(dir, name, student)
     const measured = await measureCopy(service, student, {
       kind: 'grade',
       atMs: Date.now(),

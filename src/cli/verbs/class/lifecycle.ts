@@ -1,23 +1,22 @@
 /** The commands that pause, resume, reset and end the copies of a class. */
 import type { Service } from '#api/contract.ts'
-import { Lifecycle, type PowerRequest } from '#client/lifecycle/lifecycle.ts'
+import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { Class, Student } from '#core/class/class.ts'
+import type { Class, Outcome, Student } from '#core/class/class.ts'
 import { type Command, defineCommand, type FlagsOf } from '../../base/command.ts'
 import { confirm, type Context } from '../../base/context.ts'
 import { warnOfFullTrash, withTrashNotice } from '#client/base/trash-notice.ts'
 import { LinkFiles } from '#class/link-files.ts'
-import { ownMachines } from '#client/input/names.ts'
 import { durationFlag, jsonFlag, yesFlag } from '../../base/flags.ts'
 import { chooseStudents, classArgument, studentFlag } from './arguments.ts'
-import { findCopy, getCopy } from '#class/copies.ts'
-import { startCopy } from '#class/start-copy.ts'
+import { findCopy } from '#class/copies.ts'
+import { pauseCopy, pausingOf, resumeCopy } from '#class/pause.ts'
+import { resetCopy } from '#class/start-copy.ts'
 import { lockClasses } from '#class/lock.ts'
-import { gradable } from '#class/measure.ts'
 import { outsideQuestion } from '../../host/confirm-access.ts'
 import { readCurrentVersion } from '#class/versions.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
-import { forEachCopy, type Outcome, reportOutcomes } from './outcomes.ts'
+import { forEachCopy, reportOutcomes } from './outcomes.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 
 const classFlags = {
@@ -36,23 +35,18 @@ interface Chosen {
 type Work = (context: Context, chosen: Chosen, flags: Flags) => Promise<readonly Outcome[]>
 
 export const pause: Command = classCommand(
-  'Stop the copies; files stay, and running programs end',
+  'Stop the copies; files and typed settings stay, and programs end',
   'paused',
-  async ({ service }, { stored, students }, { timeout, yes = false }) => {
-    await confirm(`stop ${copiesText(stored, students)}? Settings that are not in files are lost.`, yes)
-    return forEachCopy(students, `pausing ${stored.name}`, (one) =>
-      power(service, one, 'stop', { timeoutMs: timeout })
-    )
+  async (context, { stored, students }, flags) => {
+    await confirm(`stop ${copiesText(stored, students)}? Running programs end.`, flags.yes ?? false)
+    return switchCopies(context, stored, flags, 'pausing', pauseCopy)
   }
 )
 
 export const resume: Command = classCommand(
-  'Start paused copies with their files',
+  'Start paused copies with their files and typed settings',
   'running',
-  ({ service }, { stored, students }, { timeout }) =>
-    forEachCopy(students, `resuming ${stored.name}`, (one) =>
-      power(service, one, 'start', { timeoutMs: timeout })
-    )
+  (context, { stored }, flags) => switchCopies(context, stored, flags, 'resuming', resumeCopy)
 )
 
 export const reset: Command = classCommand(
@@ -70,12 +64,9 @@ export const reset: Command = classCommand(
       if (violin !== null) await warnOfFullTrash(service, { violin, only: { kind: 'kept' } })
     await confirmLoss(stored, students, yes)
     await current.store()
-    return await forEachCopy(students, `resetting ${name}`, async (student, warn) => {
-      await power(service, student, 'stop', { reset: true, timeoutMs: timeout })
-      await startCopy(service, current, student, timeout, warn)
-      // `apply` does not wait for a lost host.
-      gradable(await getCopy(service, student))
-    })
+    return await forEachCopy(students, `resetting ${name}`, (student, warn) =>
+      resetCopy(service, current, student, timeout, warn)
+    )
   }
 )
 
@@ -128,16 +119,19 @@ function classCommand(brief: string, result: string, work: Work): Command {
   })
 }
 
-async function power(
-  service: Service,
-  student: Student,
-  action: 'start' | 'stop',
-  options: Pick<PowerRequest, 'reset' | 'timeoutMs'>
-): Promise<void> {
-  const copy = await getCopy(service, student)
-  const entity = ownMachines(copy).map(({ name }) => name)
-  if (entity.length > 0)
-    await new Lifecycle({ service, isCopy: true })[action]({ violin: copy.id, entity, ...options })
+async function switchCopies(
+  context: Context,
+  { name }: Class,
+  { timeout, student: ids }: Flags,
+  activity: string,
+  switchCopy: typeof pauseCopy
+): Promise<Outcome[]> {
+  await using _lock = await lockClasses(context.dir)
+  const stored = await readClass(context.dir, name)
+  const pausing = pausingOf(context, stored, timeout)
+  return await forEachCopy(chooseStudents(stored, ids), `${activity} ${name}`, (student, warn) =>
+    switchCopy(pausing, student, warn)
+  )
 }
 
 /** Returns the id of a copy whose start was interrupted before its id was stored. */

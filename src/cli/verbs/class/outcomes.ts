@@ -1,24 +1,15 @@
 /** Works on several copies of a class at once, and prints the outcomes. */
-import { formatMoment } from '#client/base/moment.ts'
-import type { Result } from '#core/class/results.ts'
-import { errorData, ViolinError } from '#core/base/errors.ts'
+import { ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
-import type { Student } from '#core/class/class.ts'
+import type { Outcome, Student } from '#core/class/class.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
 import { emphasis, paragraph, printJson, printLine, styled } from '#terminal/print.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import { parallelCopies, type Warn } from '#class/copies.ts'
+import { outcomeOf } from '#class/outcome.ts'
 
 /** Students that an error names. */
 const maxNamed = 5
-
-export interface Outcome {
-  readonly id: string
-  readonly copy: string
-  /** Why the work on this copy failed, with a remedy; null: it succeeded. */
-  readonly problem: string | null
-  readonly warnings: readonly string[]
-}
 
 /** Works on each student's copy, and reports the progress. A failure does not stop the work on other copies. */
 export async function forEachCopy(
@@ -32,20 +23,14 @@ export async function forEachCopy(
     progress.report(styled(emphasis('yellow', mark, process.stderr), ' ', paragraph(text, process.stderr, 2)))
   let done = 0
   const workOn = async (student: Student): Promise<Outcome> => {
-    const { id, copy } = student
-    const warnings: string[] = []
-    const problem = await work(student, (text) => void warnings.push(text)).then(() => null, describe)
+    const outcome = await outcomeOf(student, work)
+    const { id, problem, warnings } = outcome
     for (const text of warnings) print('!', `${id}: ${text}`)
     if (problem !== null) print('✘', `${id}: ${problem}`)
     progress.show(`${activity}: ${++done} of ${students.length}`)
-    return { id, copy, problem, warnings }
+    return outcome
   }
   return await inParallel(students, width, workOn)
-}
-
-function describe(error: unknown): string {
-  const { message, remedy } = errorData(error)
-  return `${message}; ${remedy}`
 }
 
 /** Prints how many copies are `result`, such as `paused`. Throws ViolinError `refused` if the work on one has failed. */
@@ -70,8 +55,4 @@ export function throwIfFailed(outcomes: readonly Outcome[], result: string): voi
       `not ${result}: ${listFirst(failed, maxNamed)}`,
       'see the reasons above, then repeat the command'
     )
-}
-
-export function describeResult({ kind, atMs, version }: Result): string {
-  return `${kind === 'hand-in' ? kind : 'run'} of ${formatMoment(atMs)} (version ${version})`
 }
