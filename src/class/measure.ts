@@ -7,6 +7,7 @@ import type { Student } from '#core/class/class.ts'
 import type { NewResult, WorkFile } from '#core/class/results.ts'
 import { reportOf } from '#core/checks/report.ts'
 import type { Check } from '#core/spec/check.ts'
+import { describeState } from '#core/status/state-words.ts'
 import { getCopy, stateOf } from './copies.ts'
 import { readWork } from './work.ts'
 
@@ -40,7 +41,7 @@ export async function measureCopy(
   // The checks also fail if a host is lost meanwhile.
   const after = report.passed ? copy : gradable(await getCopy(service, student), mayBoot)
   const faults = ownMachines(after).flatMap(({ name, state }) =>
-    state === 'running' ? [] : `${name} is ${state}`
+    state === 'running' ? [] : `${name} ${describeState(state)}`
   )
   const note = [...faults, ...notes].join(', ')
   return { student: student.id, result: { kind, atMs, version: student.version ?? 0, report, note }, work }
@@ -53,5 +54,9 @@ export function gradable(copy: Show, mayBoot: boolean = false): Show {
   const states = ['running', 'stopped', 'failed', ...(mayBoot ? ['pending', 'booting'] : [])]
   const absent = ownMachines(copy).find(({ state }) => !states.includes(state))
   if (absent === undefined) return copy
-  throw new ViolinError('refused', `${absent.name} is ${absent.state}`, `see \`violin show ${copy.name}\``)
+  throw new ViolinError(
+    'refused',
+    `${absent.name} ${describeState(absent.state)}`,
+    `see \`violin show ${copy.name}\``
+  )
 }

@@ -10,6 +10,7 @@ import type { Hold } from './machines/hold.ts'
 import { launchCommand } from './machines/launch.ts'
 import { isOneOff } from '#core/spec/service-words.ts'
 import { oneOffPidPath } from '#core/routing/config-paths.ts'
+import { describeState } from '#core/status/state-words.ts'
 import { toolsOf } from '#images/layout.ts'
 
 /** Returns the function that serves a session over a stream. Throws ViolinError. */
@@ -21,7 +22,7 @@ export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionReques
   if (run === null || !servesSessions(entry))
     throw new ViolinError(
       'not-running-here',
-      `${request.entity} is ${entry.state}${entry.reason === '' ? '' : `: ${entry.reason}`}`,
+      `${request.entity} ${describeState(entry.state)}${entry.reason === '' ? '' : `: ${entry.reason}`}`,
       'wait for it: violin wait'
     )
   assertNotHeld(entry, hold, run)

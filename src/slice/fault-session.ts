@@ -13,6 +13,7 @@ import {
   singleFaults
 } from '#core/faults/machine-faults.ts'
 import { waitsForPrograms } from '#core/status/reasons.ts'
+import { describeState } from '#core/status/state-words.ts'
 import { toolsOf } from '#images/layout.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
@@ -63,7 +64,7 @@ function runFor(
   // After a crash, the check of `ready:` may wait for machines that have further faults.
   const isUp = state === 'running' || (state === 'booting' && waitsForPrograms(reason))
   if (run === null || health === null || !isUp)
-    throw new ViolinError('not-running-here', `${name} is ${state}`, 'wait for it: violin wait')
+    throw new ViolinError('not-running-here', `${name} ${describeState(state)}`, 'wait for it: violin wait')
   assertFaultApplies(run.spec, health.status.program, fault)
   return { run, health }
 }

@@ -5,6 +5,7 @@ import type { Show, ShowEntity } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { nearestNames } from '#core/base/suggest.ts'
+import { describeState } from '#core/status/state-words.ts'
 import type { Target } from '../input/names.ts'
 
 /**
@@ -49,7 +50,7 @@ function machineIn({ entities }: Show, { violin, entity }: Target): ShowEntity {
 
 function assertCanEnd(name: string, { state, reason, program }: ShowEntity): void {
   if (state === 'failed' || state === 'refused')
-    throw new ViolinError('boot-failed', `${name} is ${state}: ${reason}`, 'see `violin status`')
+    throw new ViolinError('boot-failed', `${name} ${describeState(state)}: ${reason}`, 'see `violin status`')
   if (state === 'running' && program === undefined)
     throw new ViolinError('refused', `${name} reports no program`, 'give it a `command:`')
 }

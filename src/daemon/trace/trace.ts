@@ -41,6 +41,7 @@ import type { Violins } from '../status/violins.ts'
 import type { Sessions } from '../violins/sessions.ts'
 import { Watches } from './watches.ts'
 import { serviceNamesOf } from '#core/routing/service-names.ts'
+import { describeState } from '#core/status/state-words.ts'
 
 /** Most hosts that a trace watches: each needs a connection. */
 const maxTraceHosts = 256
@@ -175,7 +176,7 @@ export function findSender(violin: ViolinView, name: string, statuses: StatusMap
   const { state, host } = entityState(violin, entity, statuses)
   if (state === 'running' && host !== null) return { entity, host }
   const remedy = state === 'stopped' ? `start it: violin start ${violin.name}/${name}` : see
-  throw new ViolinError('not-running-here', `${name} is ${state}, and cannot ${action}`, remedy)
+  throw new ViolinError('not-running-here', `${name} ${describeState(state)}, and cannot ${action}`, remedy)
 }
 
 /** Watches the hosts of running machines and of active vSwitches. */

@@ -1,6 +1,7 @@
 /** Finds what does not work in each VIOLIN. Stopped machines and cut links are their owner's choice. */
 import { renewalNeeded } from '../../spec/releases.ts'
 import { silentSliceReason } from '../reasons.ts'
+import { describeState } from '../state-words.ts'
 import type { Facts, ViolinFacts } from './facts.ts'
 import { type Problem, problemOf } from './problem.ts'
 
@@ -38,7 +39,7 @@ function problemsOfViolin({ name, entities, jetways, trouble, lost }: ViolinFact
   const unexplained = faults.filter(({ reason }) => reason !== silentSliceReason)
   const details = [
     ...[trouble ?? [], lost ?? []].flat(),
-    ...unexplained.map((one) => `${one.name} is ${one.state}: ${one.reason}`),
+    ...unexplained.map((one) => `${one.name} ${describeState(one.state)}: ${one.reason}`),
     ...entities.flatMap((one) => (one.warnings ?? []).map((text) => `${one.name}: ${text}`))
   ]
   if (details.length === 0) return []

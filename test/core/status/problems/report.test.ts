@@ -77,7 +77,7 @@ test('failed machines and lost hosts are problems, but stopped machines and host
     },
     {
       name: 'n',
-      detail: 'b is failed: status 3',
+      detail: 'b has failed: status 3',
       remedy: 'violin show n',
       code: 'violin-degraded',
       severity: 'error'
