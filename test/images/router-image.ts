@@ -11,9 +11,12 @@ import { ImageStore } from '#images/store.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 /** Sources of the image, whose change requires a new build. */
-const recipe = globSync(['src/images/{debian/**/*,tree,busybox,layout}.ts', 'src/core/debian/*.ts'], {
-  cwd: root
-}).toSorted()
+const recipe = globSync(
+  ['src/images/{debian/**/*,tree,busybox,layout}.ts', 'src/images/debian/*.sh', 'src/core/debian/*.ts'],
+  {
+    cwd: root
+  }
+).toSorted()
 
 /** Returns the folder of a host with the image, and its hash. It also has `packages`. Concurrent callers share one build. */
 export async function routerImage(

@@ -6,9 +6,11 @@ import { copyFile, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promis
 import { join } from 'node:path'
 import { busyboxPath } from '#process/guest-system.ts'
 import type { ImageHash } from '#core/spec/image.ts'
+import { writeAccounts } from './accounts.ts'
 import { busyboxCommands } from '../busybox.ts'
 import type { Reporter } from './archive/archive.ts'
 import { imageSuites } from './archive/suites.ts'
+import { prepareInitScripts } from './init-scripts.ts'
 import { addIptables } from './iptables.ts'
 import { toolsFolder } from '../layout.ts'
 import { unpackPackages } from './packages.ts'
@@ -101,9 +103,11 @@ export async function buildDebian(
   const staging = await store.staging()
   try {
     const root = join(staging, 'root')
-    await unpackPackages(imageSuites(), packages, root, reporter, requested)
+    const needs = await unpackPackages(imageSuites(), packages, root, reporter, requested)
     reporter.report('creating the image')
     await configure(root, requested.length === 0 ? [...replacedPaths, ...unusedPaths] : replacedPaths)
+    await writeAccounts(root, needs)
+    await prepareInitScripts(root, needs)
     await add?.(root)
     const image = await store.seal(staging)
     await store.name(name, image)

@@ -1,13 +1,13 @@
 /** Unpacks Debian packages and their dependencies into a root file system. */
 import { chmod, link, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
-import { basename, dirname, join, relative } from 'node:path'
+import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
-import { type Alternative, alternativesIn, chosenLinks } from '#core/debian/alternatives.ts'
 import { withDependencies } from '#core/debian/dependencies.ts'
+import type { ServiceNeeds } from '#core/debian/service-needs.ts'
 import { hostArchitecture } from '../architecture.ts'
 import { TreeBuilder } from '../container/tree-builder.ts'
 import { progressText } from '../download/resume.ts'
-import { type FolderNode, nodeAt, ofRoot, resolve } from '../layers/tree.ts'
+import { type FolderNode, ofRoot, resolve } from '../layers/tree.ts'
 import {
   type ArchivePackage,
   downloadPackage,
@@ -18,6 +18,7 @@ import {
 } from './archive/archive.ts'
 import type { Suite } from './archive/suites.ts'
 import { entriesOf, installScriptOf } from './archive/unpack.ts'
+import { applyInstallScripts } from './install-scripts.ts'
 
 const parallelDownloads = 8
 /** Links into /usr. Some packages still have files below these names. */
@@ -29,7 +30,7 @@ const defaultAwk = 'mawk'
 
 /**
  * Creates the folder `root` with the newest packages of the suites. `requested` are the names that the user has added.
- * Throws ViolinError: `refused` for a missing package, and `boot-failed` for a failed download.
+ * Returns the accounts and folders that their services need. Throws ViolinError: `refused` for a missing package, and `boot-failed` for a failed download.
  */
 export async function unpackPackages(
   suites: readonly Suite[],
@@ -37,7 +38,7 @@ export async function unpackPackages(
   root: string,
   reporter: Reporter,
   requested: readonly string[] = []
-): Promise<void> {
+): Promise<ServiceNeeds> {
   // Without a network, pauses between the attempts would delay each start of a lab by 7 s.
   const index = await fetchIndex(suites, hostArchitecture, { ...reporter, firstPauseMs: 0 }).catch(
     failDownload
@@ -51,18 +52,19 @@ export async function unpackPackages(
   }
   const contents = await mkdtemp(`${root}-`)
   try {
-    const alternatives: Alternative[] = []
+    const scripts: string[] = []
     let count = 0
     for await (const [name, file] of downloadAll(packages, reporter)) {
       const isRequested = requested.includes(name)
       await addPackage(tree, file, join(contents, String(++count)), isRequested).catch(refuseUnpacking(name))
       if (name !== defaultAwk || isRequested)
-        alternatives.push(...alternativesIn(await installScriptOf(file).catch(refuseUnpacking(name))))
+        scripts.push(await installScriptOf(file).catch(refuseUnpacking(name)))
     }
-    addAlternatives(tree, alternatives)
+    const needs = await applyInstallScripts(tree, scripts)
     await writeFolder(tree.root, root)
     // The users of slices must enter it, whatever the umask.
     await chmod(root, 0o755)
+    return needs
   } finally {
     await rm(contents, { recursive: true, force: true })
   }
@@ -119,19 +121,6 @@ async function addPackage(
       await writeFile(source, body, { mode: (mode & 0o111) === 0 ? 0o644 : 0o755 })
       tree.add(name, { kind, attributes, source, at: 0, bytes: size })
     }
-  }
-}
-
-/** Links the usual names, such as `vim` and `libblas.so.3`. As in Debian, no link replaces a file of a package. */
-function addAlternatives(tree: TreeBuilder, alternatives: readonly Alternative[]): void {
-  const isPlain = (path: string): boolean => !/\$|`|\/\.\.(\/|$)/.test(path)
-  const exists = (path: string): boolean => isPlain(path) && nodeAt(tree.root, path) !== null
-  for (const { link: path, target } of chosenLinks(alternatives.filter((one) => exists(one.target)))) {
-    if (!exists(target) || !isPlain(path) || exists(path)) continue
-    const [from, to] = [path, target].map((one) => resolve(tree.root, dirname(one))?.path ?? dirname(one))
-    // The build would follow an absolute link to a file of the host.
-    const fromLink = relative(`/${from}`, `/${to}/${basename(target)}`)
-    tree.add(path, { kind: 'link', attributes: ofRoot(0o777), target: fromLink })
   }
 }
 

@@ -12,6 +12,10 @@ export const routerImage: DebianImage = {
     'libc-bin',
     'kmod',
     'netbase',
+    // Packages do not list these as dependencies, because every Debian has them: terminal descriptions, and tools of init scripts.
+    'ncurses-base',
+    'init-system-helpers',
+    'sysvinit-utils',
     'frr',
     'iproute2',
     'nftables',
@@ -49,7 +53,7 @@ export const routerImage: DebianImage = {
     'tar',
     // FRR depends on cron, which would otherwise bring all of systemd.
     'systemd-standalone-sysusers',
-    // For tcpdump in `netns` entities.
+    // For programs that change their user in `netns` entities.
     'libnss-wrapper',
     'libuid-wrapper'
   ]

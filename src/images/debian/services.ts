@@ -1,18 +1,8 @@
-/**
- * Makes services of Debian packages start in an entity without further setup. Their installation scripts, which would
- * do this, do not run.
- */
+/** Adapts the few programs that need more than their accounts, folders and init scripts to start in a machine. */
 import { existsSync } from 'node:fs'
-import { mkdir, readFile, rename, symlink, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, rename, symlink, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, relative } from 'node:path'
-
-/**
- * Users to which services switch. They have the id of root, because the namespace of a `netns` entity has no other
- * user.
- */
-const serviceUsers: readonly string[] = ['frr', 'dnsmasq', 'radvd', 'tcpdump', 'sshd', 'www-data', 'bird']
-/** sshd gives terminals to the group `tty`. */
-const serviceGroups: readonly string[] = ['frr', 'frrvty', 'radvd', 'tcpdump', 'www-data', 'bird', 'tty']
+import { beforeServicePath, simulateIds } from './init-scripts.ts'
 
 const sshdConfig = 'Include /etc/ssh/sshd_config.d/*.conf\nSubsystem sftp internal-sftp\n'
 
@@ -20,9 +10,24 @@ const sshdConfig = 'Include /etc/ssh/sshd_config.d/*.conf\nSubsystem sftp intern
 const dnsmasqAsRoot =
   'case " $*" in *\\ -[ug]* | *--user* | *--group*) ;; *) set -- --user=root --group= "$@"; esac'
 
+/** Commands for the files that the init scripts of these services read. */
+const addedSettings: Readonly<Record<string, readonly string[]>> = {
+  // A key in the image would be the same in all machines.
+  'etc/default/named': ['[ -e /etc/bind/rndc.key ] || rndc-confgen -a -q -u bind'],
+  'etc/apache2/envvars': [
+    // Its init script clears the environment.
+    `. ${beforeServicePath}`,
+    '# Apache refuses a user with the id of root.',
+    'if [ "$(id -u "$APACHE_RUN_USER")" = 0 ]; then',
+    '  export APACHE_RUN_USER=nobody APACHE_RUN_GROUP=nogroup',
+    // apachectl would give them to that user, which a `netns` machine can lack.
+    '  mkdir -p "$APACHE_RUN_DIR/socks" "$APACHE_LOCK_DIR"',
+    'fi'
+  ]
+}
+
 /** Prepares the services that the image contains. */
 export async function prepareServices(root: string): Promise<void> {
-  await writeAccounts(root)
   await wrapForSetgroups(root, 'usr/bin/tcpdump')
   if (existsSync(join(root, 'usr/sbin/dnsmasq'))) await wrap(root, 'usr/sbin/dnsmasq', [], dnsmasqAsRoot)
   // Configurations of Quagga log there.
@@ -34,27 +39,8 @@ export async function prepareServices(root: string): Promise<void> {
   }
   if (existsSync(join(root, 'usr/sbin/bird')))
     await wrapForSetgroups(root, 'usr/sbin/bird', ['mkdir -p /run/bird'])
-  if (existsSync(join(root, 'etc/nginx/sites-available/default'))) {
-    await symlink('../sites-available/default', join(root, 'etc/nginx/sites-enabled/default'))
-    await mkdir(join(root, 'var/www/html'), { recursive: true })
-  }
-}
-
-async function writeAccounts(root: string): Promise<void> {
-  const master = (name: string): Promise<string> =>
-    readFile(join(root, 'usr/share/base-passwd', `${name}.master`), 'utf8')
-  const passwd = (await master('passwd')).replace(/^(root:[^\n]*:)[^:\n]*$/m, '$1/bin/sh')
-  const users = serviceUsers.map((name) => `${name}:*:0:0:${name}:/root:/bin/sh\n`)
-  const groups = serviceGroups.map((name) => `${name}:*:0:\n`)
-  await writeFile(join(root, 'etc/passwd'), without(serviceUsers, passwd) + users.join(''))
-  // dnsmasq would switch to the group `dip`, if it exists.
-  const otherGroups = without([...serviceGroups, 'dip'], await master('group'))
-  await writeFile(join(root, 'etc/group'), otherGroups + groups.join(''))
-}
-
-/** Removes the rows of some names from a list of accounts. */
-function without(names: readonly string[], accounts: string): string {
-  return accounts.replaceAll(new RegExp(`^(${names.join('|')}):.*\n`, 'gm'), '')
+  for (const [path, lines] of Object.entries(addedSettings))
+    if (existsSync(join(root, path))) await appendFile(join(root, path), `\n${lines.join('\n')}\n`)
 }
 
 /**
@@ -62,11 +48,7 @@ function without(names: readonly string[], accounts: string): string {
  * `netns` entity. There the wrapper preloads libraries that simulate success. `first`: commands to run before.
  */
 async function wrapForSetgroups(root: string, program: string, first: readonly string[] = []): Promise<void> {
-  const wrappers = [
-    "LD_PRELOAD='libnss_wrapper.so libuid_wrapper.so'",
-    'UID_WRAPPER=1 UID_WRAPPER_ROOT=1 NSS_WRAPPER_PASSWD=/etc/passwd NSS_WRAPPER_GROUP=/etc/group'
-  ]
-  await wrap(root, program, first, `export ${wrappers.join(' ')}`)
+  await wrap(root, program, first, simulateIds)
 }
 
 /** Replaces a program by a script that runs `first`, then `inNetns` if it cannot change its groups, and then the program. */

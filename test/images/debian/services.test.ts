@@ -3,6 +3,7 @@ import { mkdir, mkdtemp, readFile, readlink, rm, stat, writeFile } from 'node:fs
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
+import { writeAccounts } from '#images/debian/accounts.ts'
 import { prepareServices } from '#images/debian/services.ts'
 
 test('services of added packages start without their installation scripts', async (context) => {
@@ -15,14 +16,13 @@ test('services of added packages start without their installation scripts', asyn
     'usr/bin/tcpdump': 'tcpdump',
     'usr/sbin/sshd': 'sshd',
     'usr/sbin/bird': 'bird',
-    'etc/ssh/ssh_config': '',
-    'etc/nginx/sites-available/default': 'site',
-    'etc/nginx/sites-enabled/.keep': ''
+    'etc/ssh/ssh_config': ''
   }
   for (const [path, content] of Object.entries(files)) {
     await mkdir(join(root, dirname(path)), { recursive: true })
     await writeFile(join(root, path), content)
   }
+  await writeAccounts(root, { users: ['sshd', 'bird', 'nobody'], groups: ['staff'] })
   await prepareServices(root)
   const textOf = (path: string): Promise<string> => readFile(join(root, path), 'utf8')
   const accounts = (await textOf('etc/passwd')).split('\n').map((row) => row.split(':').slice(0, 4).join(':'))
@@ -48,6 +48,4 @@ test('services of added packages start without their installation scripts', asyn
     assert.equal((await stat(join(root, program))).mode & 0o777, 0o755)
     assert.equal(await textOf(`usr/lib/violin/${name}`), name)
   }
-  assert.equal(await textOf('etc/nginx/sites-enabled/default'), 'site')
-  assert.equal(await readlink(join(root, 'etc/nginx/sites-enabled/default')), '../sites-available/default')
 })

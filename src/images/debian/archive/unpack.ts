@@ -39,11 +39,11 @@ export function entriesOf(file: Buffer): AsyncIterable<TarEntry> {
   return readTar(limited(archiveOf(file, 'data.tar')))
 }
 
-/** Returns the script that dpkg runs after unpacking a package; empty: it has none. Throws Error if the package is damaged. */
+/** Returns the joined scripts that dpkg runs before and after unpacking a package. Throws Error if the package is damaged. */
 export async function installScriptOf(file: Buffer): Promise<string> {
   let script = ''
   for await (const { name, body } of readTar(limited(archiveOf(file, 'control.tar'))))
-    if (resolve('/', name) === '/postinst') script = await text(body)
+    if (['/preinst', '/postinst'].includes(resolve('/', name))) script += `${await text(body)}\n`
   return script
 }
 

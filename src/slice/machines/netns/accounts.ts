@@ -10,7 +10,7 @@ const accountsOfRoot = [
 ]
 
 /**
- * Debian images give the users of services the id of root (images/debian/services.ts). This gives each its own: the one
+ * Debian images give the users of services the id of root (images/debian/accounts.ts). This gives each its own: the one
  * that Debian reserves, or one of the system's range. FRR requires its user in the group of its sockets.
  */
 const serviceAccounts = [
