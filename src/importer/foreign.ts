@@ -121,6 +121,8 @@ export interface ForeignImage {
   readonly reference: string
   readonly place: Place
   readonly settings: ContainerSettings
+  /** The program of the image starts FRR; absent: the program is unknown. */
+  readonly startsFrr?: true
 }
 
 export interface ForeignDisk {

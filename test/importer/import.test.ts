@@ -672,7 +672,7 @@ topology:
       'run ip address add 10.1.0.2/24 dev eth1\nrun echo b\n'
     )
     assert.equal(topology.entities.find(({ name }) => name === 'b')?.waitSeconds, 3)
-    assert.equal(scripts['lab.files/d/frr.conf'], 'hostname d\n')
+    assert.match(scripts['lab.files/d/frr.conf'] ?? '', /^hostname d\n/)
     assert.deepEqual(file.lans['a-b'], { subnet: '10.1.0.0/24', mtu: 9500, cable: true, gateway: 'none' })
     noted(notes, [
       /yml:14: a command of b for the host is not imported/,
@@ -757,9 +757,9 @@ topology:
     const { file, scripts, notes } = imported((all) => readContainerlab(text, 'x.clab.yml', folder, all))
     assert.deepEqual(Object.keys(file.lans), ['mgmt', 'b1', 's-r'])
     assert.equal(file.routers['r']?.nics?.[1]?.lan, 'b1')
-    assert.equal(scripts['lab.files/s/frr.conf'], '! daemons: ospfd ripd\n')
+    assert.match(scripts['lab.files/s/frr.conf'] ?? '', /^! daemons: ospfd ripd\n/m)
     assert.deepEqual(frrDaemons(scripts['lab.files/s/frr.conf'] ?? ''), ['zebra', 'ospfd', 'ripd'])
-    assert.match(scripts['lab.files/r/frr.conf'] ?? '', /bgpd ospfd/)
+    assert.equal(frrDaemons(scripts['lab.files/r/frr.conf'] ?? '').length, 19)
     noted(notes, [/yml:12: b3 and b2 become one vLAN/, /yml:13: b1 and b3 become one vLAN/])
   })
 

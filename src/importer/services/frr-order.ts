@@ -13,9 +13,16 @@ const maxScriptBytes = 64 * 1024
 /** Starts FRR, unless the host has started it and left no script. */
 const startFrr = `[ ! -e ${frrStartPath} ] || { sh -e ${frrStartPath} || echo 'FRR did not start'; } 2>&1 | sed 's/^/violin: /'`
 
+/** A built image, which has this folder, lacks the program of the image that it replaces. FRR's daemons would keep a pipe open. */
+const startInBuiltImage = `[ ! -d /usr/lib/violin/wrappers ] || /usr/lib/frr/frrinit.sh start >/var/log/frr/start.log 2>&1 || echo 'violin: FRR did not start; see /var/log/frr/start.log'`
+
 /** Returns the lines, with the start of FRR after the last one that prepares the kernel before FRR is needed. */
-export function withFrrStart({ frr, files }: Node, lines: readonly string[]): readonly string[] {
-  if (frr === null) return lines
+export function withFrrStart(
+  { frr, files, image, foreign }: Node,
+  lines: readonly string[]
+): readonly string[] {
+  const hasOwnFrr = image !== null && foreign.image?.startsFrr === true
+  if (frr === null && !hasOwnFrr) return lines
   const scripts = files.filter(({ data }) => data.length <= maxScriptBytes)
   let position = 0
   for (const [index, line] of lines.entries()) {
@@ -24,5 +31,6 @@ export function withFrrStart({ frr, files }: Node, lines: readonly string[]): re
     if (needsFrr.test(text)) break
     if (preparesKernel.test(text)) position = index + 1
   }
+  if (hasOwnFrr) return lines.toSpliced(position, 0, startInBuiltImage)
   return position === 0 ? lines : lines.toSpliced(position, 0, startFrr)
 }

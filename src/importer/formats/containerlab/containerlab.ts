@@ -11,6 +11,7 @@ import { certificatesOf } from './certificates.ts'
 import { commandsOf, delayOf } from './commands.ts'
 import { aliasCommands, resolverFiles } from './docker.ts'
 import { withToolVariables } from './environment.ts'
+import { frrFiles, frrKeys, frrKinds, frrSettings } from './frr.ts'
 import { isBridge, isExternal, type LinkedNode, readLinks } from './links.ts'
 import { inputOf } from './input.ts'
 import { inventoryOf } from './inventory.ts'
@@ -23,20 +24,16 @@ import { containerlabReferences, expandMagic, expandVariables } from './variable
 import {
   type Folder,
   type ForeignCommand,
-  type ForeignFile,
   type ForeignImage,
   type ForeignLab,
   type ForeignNode,
   Notes,
-  type Place,
   type ForeignPort
 } from '../../foreign.ts'
 import { recordReads } from '../../recorded-folder.ts'
 import { portNetwork } from '../../network/real-network.ts'
 import { withSharedBinds } from '../shared-folders.ts'
 
-/** Kinds of nodes that run FRR, whose configuration is their `startup-config`. */
-const frrKinds: ReadonlySet<string> = new Set(['frr', 'frrouting'])
 /** Kinds of nodes that run on Linux. Other kinds, such as `vr-sros`, have a system that containerlab starts in its own way. */
 const linuxKinds: ReadonlySet<string> = new Set(['', 'linux', ...frrKinds])
 /** Keys of `mgmt` that are imported, or that concern only Docker. */
@@ -147,13 +144,15 @@ function readNode(
 ): ForeignNode {
   const { lab } = context
   const path = ['topology', 'nodes', name]
-  for (const part of lab.settingsOf(name)) lab.noteUnsupported(part.path, part.value, nodeKeys)
+  const kind = lab.kindOf(name)
+  const isFrr = frrKinds.has(kind)
+  const keys = isFrr ? nodeKeys.union(frrKeys) : nodeKeys
+  for (const part of lab.settingsOf(name)) lab.noteUnsupported(part.path, part.value, keys)
   const group = lab.first(name, 'group')
   // Without any groups, the word only sorts the nodes of a picture.
   const { groups } = lab.content.topology
   if (group !== null && groups != null && !Object.hasOwn(groups, group.value))
     lab.notes.add(lab.at(group.path), 'settings', `${name} has a group without entry under \`groups:\``)
-  const kind = lab.kindOf(name)
   const managed = context.management.get(name) ?? { nics: [], commands: [] }
   const wiring = {
     nics: [...managed.nics, ...links.nics],
@@ -169,7 +168,7 @@ function readNode(
   const image = linuxKinds.has(kind) ? imageOf(context, name) : null
   noteNetworkMode(lab, name)
   noteStartupConfig(lab, name)
-  const commands = commandsOf(lab, context.name, name)
+  const commands = [...(isFrr ? frrSettings(lab, name) : []), ...commandsOf(lab, context.name, name)]
   const files = readBinds(lab, context.folder, bindsOf(context, name))
   const networks = new Set(links.nics.map(({ network }) => network))
   for (const network of [...outsideNetworks, portNetwork]) networks.delete(network)
@@ -190,7 +189,7 @@ function readNode(
     files: [
       ...files,
       ...(disk !== null || files.some(({ path: one }) => one === resolvPath) ? [] : resolverFiles(lab, name)),
-      ...(frrKinds.has(kind) && files.length === 0 ? [frrDaemonsFile(lab.at(path))] : [])
+      ...(isFrr ? frrFiles(lab, name, files) : [])
     ]
   }
 }
@@ -234,13 +233,8 @@ function imageOf({ lab }: Context, name: string): ForeignImage | null {
     command: words('cmd'),
     user: user !== null && isContainerUser(user.value) ? user.value : undefined
   })
-  return { reference: image.value, place: lab.at(image.path), settings }
-}
-
-/** Returns the file `daemons` of nodes that run FRR without a configuration of their own. */
-function frrDaemonsFile(place: Place): ForeignFile {
-  const data = new TextEncoder().encode('bgpd=yes\nospfd=yes\nospf6d=yes\nisisd=yes\n')
-  return { path: '/etc/frr/daemons', mode: 0o644, data, place }
+  const startsFrr = frrKinds.has(lab.kindOf(name)) && (settings.entrypoint ?? settings.command) === undefined
+  return { reference: image.value, place: lab.at(image.path), settings, ...(startsFrr && { startsFrr }) }
 }
 
 function noteNetworkMode(lab: ContainerlabFile, name: string): void {

@@ -5,6 +5,7 @@ import type { ForeignCommand } from '../../foreign.ts'
 import { portNetwork } from '../../network/real-network.ts'
 import { mentionsIpv6 } from '../../startup/commands.ts'
 import type { ContainerlabFile } from './file.ts'
+import { dropsDefaultRoutes } from './frr.ts'
 import type { LinkedNode } from './links.ts'
 
 const nic = 'eth0'
@@ -44,7 +45,7 @@ export function managementOf(lab: ContainerlabFile, nodes: readonly string[]): M
         )
       const lines = [
         ...(chosen === undefined ? [] : [addressLine(chosen, subnet.prefix)]),
-        ...(/^[\d.]+$/.test(gateway) ? [{ text: `ip route add default via ${gateway} dev ${nic}` }] : []),
+        ...(/^[\d.]+$/.test(gateway) ? defaultRoute(lab, node, 'ip', gateway) : []),
         ...(ipv6.get(node) ?? [])
       ]
       const place = lab.at(['topology', 'nodes', node])
@@ -72,11 +73,11 @@ function ipv6LinesOf(lab: ContainerlabFile, nodes: readonly string[]): Map<strin
   if ([...addresses.values()].some((one) => one !== null && !isHostAddress6(subnet, one))) return new Map()
   const gateway = parseIpv6(statedGateway ?? '') ?? subnet.base + 1n
   const taken = new Set([gateway, ...addresses.values()])
-  const route = { text: `ip -6 route add default via ${formatIpv6(gateway)} dev ${nic}` }
   let next = subnet.base + 1n
   return new Map(
     Array.from(addresses, ([node, address]) => {
-      if (address !== null) return [node, [route]]
+      const route = defaultRoute(lab, node, 'ip -6', formatIpv6(gateway))
+      if (address !== null) return [node, route]
       while (taken.has(next)) next++
       if (!isHostAddress6(subnet, next))
         throw lab.source.errorAt(
@@ -84,9 +85,15 @@ function ipv6LinesOf(lab: ContainerlabFile, nodes: readonly string[]): Map<strin
           'has too few addresses for the nodes',
           'choose a larger `ipv6-subnet`'
         )
-      return [node, [addressLine(formatIpv6(next++), subnet.prefix), route]]
+      return [node, [addressLine(formatIpv6(next++), subnet.prefix), ...route]]
     })
   )
+}
+
+function defaultRoute(lab: ContainerlabFile, node: string, program: string, gateway: string): Line[] {
+  return dropsDefaultRoutes(lab, node)
+    ? []
+    : [{ text: `${program} route add default via ${gateway} dev ${nic}` }]
 }
 
 function addressLine(chosenAddress: string, prefix: number): Line {
