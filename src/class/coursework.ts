@@ -38,6 +38,8 @@ export interface Coursework {
   /** Returns the settings and files that a machine would lose. */
   losses(student: Student, entity: string, change: MachineChange): Promise<readonly string[]>
   restart(student: Student, entity: string, change: MachineChange): Promise<void>
+  /** Returns whether a resume has yet to return typed settings, also to machines that run. */
+  awaitsResume(student: Student): Promise<boolean>
   /** Throws while an update or a resume has yet to return the work to this machine; without `entity`, to any. */
   assertHasWork(student: Student, entity?: string): Promise<void>
 }
@@ -56,6 +58,7 @@ export function courseworkOf(service: Service, dir: string, name: string): Cours
   return {
     results,
     assertHasWork,
+    awaitsResume: async (student) => (await readPausedMachines(folder, student)).length > 0,
     async run(waiting, { kind, atMs, ...origin }, signal) {
       const student = await reread(waiting)
       await openCopy(service, student)

@@ -77,6 +77,7 @@ export async function resumeCopy(
   const copy = await waitForBoots(service, student, timeoutMs)
   const { entities } = await service.topology({ name: copy.id })
   const records = await readMachineRecords(folder, student.id)
+  const hadSettings = records.values().some(({ paused }) => paused !== undefined)
   const waiting: string[] = []
   for (const [name, { paused, ...record }] of records) {
     if (paused === undefined) continue
@@ -85,7 +86,7 @@ export async function resumeCopy(
     else records.set(name, record)
     if (lacking?.length) warn(`${name} lacks ${printable(listFirst(lacking, maxNamed))}`)
   }
-  const hasStarted = ownMachines(before).some(({ state }) => state !== 'running')
+  const hasStarted = hadSettings || ownMachines(before).some(({ state }) => state !== 'running')
   await put(hasStarted ? { ...student, startedMs: Date.now() } : student, records)
   if (failure !== null) throw failure
   if (waiting.length > 0)

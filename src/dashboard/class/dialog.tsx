@@ -21,11 +21,22 @@ interface DialogProps {
   readonly children: ComponentChildren
 }
 
+const doubleClickMs = 500
+
+/** The second click of a double click would reach the button below a dialog that the first has closed. */
+function ignoreSecondClick(): void {
+  const ignore = (event: MouseEvent): void => (event.detail > 1 ? event.stopPropagation() : undefined)
+  addEventListener('click', ignore, { capture: true, signal: AbortSignal.timeout(doubleClickMs) })
+}
+
 export function Dialog({ title, subject, choices, isLoading = false, closed, children }: DialogProps): VNode {
   const dialog = useRef<HTMLDialogElement>(null)
   const [{ isSent, failure }, setRequest] = useState({ isSent: false, failure: '' })
   useLayoutEffect(() => dialog.current?.showModal(), [])
-  const close = (): void => dialog.current?.close()
+  const close = (): void => {
+    dialog.current?.close()
+    ignoreSecondClick()
+  }
   const choose = async ({ act }: Choice): Promise<void> => {
     if (isLoading || isSent) return
     setRequest({ isSent: true, failure: '' })

@@ -6,6 +6,7 @@ import type { Outcome } from '#core/class/class.ts'
 import type { ResultChoice } from '#core/class/results.ts'
 import { saveFile } from '../state/save-file.ts'
 import { Dialog } from './dialog.tsx'
+import { formatMoment } from './parts.tsx'
 import { askClass, failureText, useOneAnswer } from './requests.ts'
 
 type Target = Pick<ProgressRow, 'student' | 'name'>
@@ -41,7 +42,7 @@ export function useManaging(name: string, refresh: () => Promise<void>): Managin
         (error: unknown): Line[] => [{ tone: 'broken', text: failureText(subject, error) }]
       )
       .finally(refresh)
-      .then(setLines)
+      .then((ended) => setLines(ended.map(dated)))
   }
   const closed = (): void => setQuestion(null)
   const view = (
@@ -63,6 +64,11 @@ export function useManaging(name: string, refresh: () => Promise<void>): Managin
     </>
   )
   return { start: (action) => (action.kind === 'resume' ? change(action) : setQuestion(action)), view }
+}
+
+/** An outcome stays on the page when the copies change again. */
+function dated({ tone, text }: Line): Line {
+  return { tone, text: `At ${formatMoment(new Date().toISOString())}: ${text}` }
 }
 
 function send({ kind, target }: Change): Promise<readonly Outcome[]> {

@@ -31,7 +31,7 @@ export function Packets({ capture, isShown }: PacketsProps): VNode {
   const packets = last.current
   const parsed = useMemo(() => filterOf(filter), [filter])
   const rows = useMemo(() => packets.filter(parsed.matches), [packets, parsed])
-  const hint = hintOf(parsed, packets.length > 0 && rows.length === 0)
+  const hint = hintOf(parsed)
   const setPaused = (isWanted: boolean): void =>
     setPause(isWanted ? { capture, packets, opened: null } : null)
   const opened = isPaused ? pause.opened : null
@@ -88,12 +88,9 @@ export function Packets({ capture, isShown }: PacketsProps): VNode {
   )
 }
 
-function hintOf({ problem, texts }: PacketFilter, hidesAll: boolean): string {
+function hintOf({ problem, texts: [text] }: PacketFilter): string {
   if (problem !== null) return `The filter is not applied: ${problem}`
-  const [text] = texts
-  return hidesAll && text !== undefined
-    ? `No packet matches. "${text}" is searched as text in each line.`
-    : ''
+  return text === undefined ? '' : `"${text}" is searched as text in each line`
 }
 
 interface ControlsProps {

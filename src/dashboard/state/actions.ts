@@ -2,6 +2,7 @@
 import type { Service } from '#api/contract.ts'
 import type { WrittenFault } from '#api/pages/dashboard.ts'
 import type { ActiveFault } from '#core/faults/active.ts'
+import { formatTime } from '../base/time.ts'
 import { answerOf, ask, follow } from './api.ts'
 
 /** Time to wait for the effect of an action. */
@@ -42,7 +43,8 @@ async function runReported(
   const notes: string[] = []
   try {
     await action(notes)
-    report([done, ...notes].join('; '))
+    // The message stays when the state changes again.
+    report(`At ${formatTime(Date.now())}: ${[done, ...notes].join('; ')}`)
   } catch (error: unknown) {
     report(`${doing}: ${[...notes, (error as Error).message].join('; ')}`, true)
   }
@@ -92,7 +94,7 @@ export function createActions(
       )
     },
     inject: (fault) =>
-      run('Injecting a fault', 'The fault is in effect', async (notes) =>
+      run('Injecting a fault', 'The fault was injected', async (notes) =>
         notes.push(...((await answerOf('api/fault', { violin, ...fault, timeoutMs })) as string[]))
       ),
     heal: ({ id }) =>

@@ -1,6 +1,7 @@
 /** Reports the runs and hand-ins of one copy, and the progress of all. */
 import type { Service } from '#api/contract.ts'
 import type { CopyView, HandIn, ProgressRow, StoredRun } from '#api/pages/class-page.ts'
+import type { Coursework } from '#class/coursework.ts'
 import type { Student } from '#core/class/class.ts'
 import { handInDoubt, outdatedBy } from '#core/class/outdated.ts'
 import type { Result } from '#core/class/results.ts'
@@ -11,6 +12,7 @@ import { disclose, type Guard, type Visitor } from './guard.ts'
 
 export interface ReportParts {
   readonly service: Pick<Service, 'list'>
+  readonly coursework: Coursework
   readonly guard: Guard
   readonly copies: Copies
   readonly runs: CheckRuns
@@ -68,7 +70,7 @@ export function publicRun(result: Result, redact: Redact): StoredRun {
 }
 
 export async function progress(parts: ReportParts, visitor: Visitor): Promise<ProgressRow[]> {
-  const { service, guard, consoles } = parts
+  const { service, coursework, guard, consoles } = parts
   const violins = new Map((await service.list({})).map((row) => [row.id, row]))
   const links = await guard.links.list()
   const holders = new Set(
@@ -79,11 +81,12 @@ export async function progress(parts: ReportParts, visitor: Visitor): Promise<Pr
     const { state = 'missing', entities = 0, running = 0 } = violins.get(student.violin ?? '') ?? {}
     const { run, handIns } = await recordOf(parts, visitor, student)
     const last = handIns.at(-1)
+    // The list does not count stopped machines.
+    const isPaused = entities === 0 || (await coursework.awaitsResume(student))
     rows.push({
       student: student.id,
       name: student.name,
-      // The list does not count stopped machines.
-      state: state !== 'missing' && entities === 0 ? 'paused' : state,
+      state: state !== 'missing' && isPaused ? 'paused' : state,
       entities,
       running,
       hasLink: holders.has(student.id),

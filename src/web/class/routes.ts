@@ -3,7 +3,8 @@ import type { ClassAnswers } from '#api/pages/class-page.ts'
 import type { Service } from '#api/contract.ts'
 import type { Outcome, Student } from '#core/class/class.ts'
 import { canManage } from '#core/class/links.ts'
-import type { Coursework, MachineChange } from '#class/coursework.ts'
+import { PausedError } from '#class/copies.ts'
+import type { MachineChange } from '#class/coursework.ts'
 import type { CopyChange, Management } from '#class/management.ts'
 import type { RouteCall } from './calls.ts'
 import { assertCanManage, Refusal, type Visitor } from './guard.ts'
@@ -15,7 +16,6 @@ export interface RouteParts extends ReportParts {
   /** Name of the class. */
   readonly name: string
   readonly service: Pick<Service, 'list' | 'trace'>
-  readonly coursework: Coursework
   readonly management: Management
   readonly quotas: Quotas
 }
@@ -141,8 +141,11 @@ function restartRoute(change: MachineChange): Route<null> {
       if (runs.isHandingIn(student))
         throw new Refusal('a hand-in of this copy is in progress', `${change} when it is stored`)
       consoles.closeIn(student, name)
+      await coursework.restart(student, name, change).catch((error: unknown) => {
+        if (!(error instanceof PausedError)) runs.noteRestart(student)
+        throw error
+      })
       runs.noteRestart(student)
-      await coursework.restart(student, name, change).finally(() => runs.noteRestart(student))
       return null
     }
   }

@@ -48,7 +48,8 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
   it('opens consoles, saves captures and changes links', async () => {
     await page.click('[data-entity="a"]')
     await page.click('.panel >> text=Capture')
-    await page.keyboard.press('c')
+    await page.waitForSelector('[aria-label="Filter packets"]:focus')
+    await page.press('[data-entity="a"]', 'c')
     const terminal = page.frameLocator('iframe.console')
     await terminal.locator('.xterm-screen').waitFor()
     await page.keyboard.type('ping -c 2 10.0.0.2\n')

@@ -33,6 +33,7 @@ export function memoryCoursework(exercise: () => Exercise, calls: string[]): Cou
       stored.set(student.id, [...earlier, result])
       return result
     },
+    awaitsResume: () => Promise.resolve(false),
     async assertHasWork(_, entity) {
       if (entity === exercise().updating)
         throw new StudentError('an update has yet to return your work', 'wait')
