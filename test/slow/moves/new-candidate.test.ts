@@ -23,11 +23,12 @@ test('`migrate` waits for a host that `up` has just made a candidate', async () 
   await until('the vSwitch on vps', activeHost, (active) => active === 'vps')
 })
 
-test('`migrate` names a candidate that does not take over', async () => {
+test('`migrate` names a candidate that does not take over', async (t) => {
   await vps.violin('migrate', 'shop/lan1', '--to', 'laptop')
   signalSlices(vps, 'SIGSTOP')
+  // A resumed slice finds the last request, and can still take over.
+  t.after(() => signalSlices(vps, 'SIGCONT'))
   const outcome = await vps.runViolin(['migrate', 'shop/lan1', '--to', 'vps'])
-  signalSlices(vps, 'SIGCONT')
   refused(outcome, /vps has not taken over the vSwitch of lan1/)
   assert.equal(await activeHost(), 'laptop')
 })
