@@ -24,6 +24,9 @@ export const ownFolder = 'usr/lib/violin'
 /** Folder with all commands of busybox for the machine's scripts. */
 export const toolsFolder = 'usr/lib/violin/bin'
 
+/** Script of a built image that prepares the folders of services. unit.sh and init-hook.sh have the same path. */
+export const beforeServicePath = '/usr/lib/violin/before-service'
+
 /** Folders, outermost first, with their modes. */
 export const tinyFolders: ReadonlyMap<string, number> = new Map([
   ...[

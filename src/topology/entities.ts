@@ -5,7 +5,7 @@ import { withoutValue } from '#core/base/secrets.ts'
 import { copyNames } from '#core/layout/counts.ts'
 import { fromFields } from '#core/base/fields.ts'
 import { defaultDriver, type DriverName, driverTraits, isNamespace } from '#core/spec/drivers.ts'
-import { tinyImage } from '#core/spec/image.ts'
+import { isBuiltInImage, tinyImage } from '#core/spec/image.ts'
 import { looksLikeReference, parseReference, referenceRemedy } from '#core/spec/image-reference.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { cutOf, mergeLinkSettings, type LinkSettings, linkSettingsOrNull } from '#core/spec/link.ts'
@@ -182,7 +182,7 @@ function checkNeedsNoSeed(
 }
 
 function declinesUsers({ users, usr }: FileSettings, driver: DriverName, image: string): boolean {
-  return users === false && isNamespace({ driver }) && (usr === 'host' || !ownImages.has(image))
+  return users === false && isNamespace({ driver }) && (usr === 'host' || !isBuiltInImage(image))
 }
 
 /** Virtual machines always have users, so `users:` changes nothing in them. */
@@ -201,9 +201,6 @@ function checkDriverWords(source: Source, path: Path, entity: FileEntity, driver
   )
 }
 
-/** Images whose entities run no program of their own. */
-const ownImages: ReadonlySet<string> = new Set([tinyImage.name, 'router', 'host'])
-
 /** Returns the settings for the watched program; undefined: none. */
 function readContainer(
   source: Source,
@@ -216,7 +213,7 @@ function readContainer(
   const container = readWords(source, path, containerWords, written)
   // `defaults:` also apply to machines without a program.
   const word = (['user', 'respawn'] as const).find((key) => key in entity)
-  if (word !== undefined && ownImages.has(image) && !namesProgram(container))
+  if (word !== undefined && isBuiltInImage(image) && !namesProgram(container))
     throw source.errorAt(
       [...path, word],
       `the image ${image} has no program to which \`${word}:\` applies`,
@@ -225,7 +222,7 @@ function readContainer(
   const ofReady = (['readyLimit', 'afterReady'] as const).find((key) => key in entity)
   if (ofReady !== undefined && container.ready === undefined)
     throw source.errorAt([...path, ofReady], `\`${ofReady}:\` needs a check`, 'add `ready:`')
-  if (container.boot !== undefined && ownImages.has(image))
+  if (container.boot !== undefined && isBuiltInImage(image))
     throw source.errorAt(
       [...path, 'boot'],
       `the image ${image} has no program to which \`boot:\` applies`,

@@ -5,11 +5,10 @@ import { print, printJson, printLine } from '#terminal/print.ts'
 import { defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
+import { builtInImages, isBuiltInImage } from '#core/spec/image.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { pullImage } from '#client/input/pull-container.ts'
 import { hostFlag, jsonFlag, listFlag, parsedFlag, textArgument, textFlag } from '../base/flags.ts'
-
-const builders = ['tiny', 'router', 'host'] as const
 
 /** An image of this host or of other members, with proposals from the daemon. */
 const imageArgument = {
@@ -41,7 +40,7 @@ const build = defineCommand({
     const isCustom = packages.length + copies.length > 0
     if (isCustom && name === undefined)
       throw new ViolinError('usage', `--with and --copy need a name for the new image`, 'add --as NAME')
-    if (name !== undefined && (image === 'tiny' || builders.some((one) => one === name)))
+    if (name !== undefined && (image === 'tiny' || isBuiltInImage(name)))
       throw new ViolinError(
         'usage',
         `${image === 'tiny' ? image : name} is a built-in image and cannot be changed`,
@@ -133,10 +132,10 @@ export const image: RouteMap<Context> = buildRouteMap({
   docs: { brief: 'Build, import, list, pull and remove the images of machines' }
 })
 
-function parseBuilder(text: string): (typeof builders)[number] {
-  const builder = builders.find((name) => name === text)
+function parseBuilder(text: string): (typeof builtInImages)[number] {
+  const builder = builtInImages.find((name) => name === text)
   if (builder === undefined)
-    throw new ViolinError('usage', `no image ${text}`, `choose one of ${builders.join(', ')}`)
+    throw new ViolinError('usage', `no image ${text}`, `choose one of ${builtInImages.join(', ')}`)
   return builder
 }
 

@@ -16,12 +16,14 @@ export interface PackageTexts {
   readonly sysusers: string
   /** The joined files of tmpfiles.d(5). */
   readonly tmpfiles: string
+  /** The files of systemd.service(5). */
+  readonly units: readonly string[]
 }
 
 /** Scripts also create folders elsewhere, but only for upgrades and for their own use. */
 const stateFolder = /^\/(?:run|srv|var\/(?:cache|lib|log|spool|www))\/./
 
-export function serviceNeedsOf({ scripts, sysusers, tmpfiles }: PackageTexts): ServiceNeeds {
+export function serviceNeedsOf({ scripts, sysusers, tmpfiles, units }: PackageTexts): ServiceNeeds {
   const calls = (names: string): string[][] => scripts.flatMap((script) => callsIn(script, names))
   // Without this option, `adduser` can also add a user to a group.
   const isOfSystem = (words: readonly string[]): boolean => words.includes('--system') || words.includes('-r')
@@ -35,19 +37,36 @@ export function serviceNeedsOf({ scripts, sysusers, tmpfiles }: PackageTexts): S
   const installs = calls('install').filter((words) => words.includes('-d'))
   const temporary = rowsOf(tmpfiles, /^[dD]$/)
   const homes = userCalls.map((words) => [valueOf(words, '--home'), accountOf(words)])
+  const writable = units.map(writablePathsOf)
   const folders = [
     ...[...calls('mkdir'), ...installs].flat(),
     ...temporary.map(([, path = '']) => path),
-    ...homes.map(([path = '']) => path)
+    ...homes.map(([path = '']) => path),
+    ...writable.flat()
   ]
   const writers = new Map<string, string>()
-  for (const words of [...homes, ...calls('chown|chgrp|dpkg-statoverride'), ...installs, ...temporary]) {
+  for (const words of [
+    ...homes,
+    ...writable,
+    ...calls('chown|chgrp|dpkg-statoverride'),
+    ...installs,
+    ...temporary
+  ]) {
     const writer = words
       .flatMap((word) => word.split(':'))
       .find((one) => users.includes(one) || one === 'www-data')
     if (writer !== undefined) for (const path of statePaths(words)) writers.set(path, writer)
   }
   return { users, groups, folders: statePaths(folders), writers }
+}
+
+/** Returns the user of a unit, and the paths that the unit permits this user to change. Empty for a unit of root. */
+function writablePathsOf(unit: string): string[] {
+  const user = /^User=(\S+)/m.exec(unit)?.[1]
+  const lists = Array.from(unit.matchAll(/^ReadWrite(?:Paths|Directories)=(.*)/gm), ([, list = '']) => list)
+  const paths = lists.flatMap((list) => list.match(/\/\S+/g) ?? [])
+  // A name with a dot, such as `shop.pid`, is probably a file.
+  return user === undefined ? [] : [user, ...paths.filter((path) => !path.includes('.'))]
 }
 
 function rowsOf(text: string, type: RegExp): string[][] {

@@ -1,7 +1,8 @@
-/** Gives `netns` machines users if they run programs that expect them: those of a container image or the host, or with `user:`. */
+/** Gives `netns` machines users if they run programs that expect them: those of the user's image or the host, or with `user:`. */
 import { findByName } from '../base/find-by-name.ts'
 import { listFirst } from '../base/list-first.ts'
 import { isNamespace } from '../spec/drivers.ts'
+import { isBuiltInImage } from '../spec/image.ts'
 import { imageNameOf } from '../spec/image-reference.ts'
 import { namesProgram } from '../spec/programs.ts'
 import type { Spec, Topology, TopologyEntity } from '../spec/spec.ts'
@@ -37,12 +38,16 @@ export function withContainerUsers(
     return lacking.every((host) => on !== undefined && host.name !== on && host.id !== on)
   }
   const entities = topology.entities.map((entity) =>
-    isUndecided(entity, programs) && getsUsers(entity) ? { ...entity, users: true as const } : entity
+    isUndecided(entity) &&
+    (needsUsers(entity, programs) || !isBuiltInImage(entity.image)) &&
+    getsUsers(entity)
+      ? { ...entity, users: true as const }
+      : entity
   )
   return { ...topology, entities }
 }
 
-/** Returns a warning for the new machines that could not get users. */
+/** Returns a warning for the new machines that could not get users. Most services of a built image work without them. */
 export function rootOnlyWarnings(
   { entities }: Topology,
   programs: Programs,
@@ -50,7 +55,7 @@ export function rootOnlyWarnings(
   former: Spec | null
 ): string[] {
   const names = entities
-    .filter((entity) => isUndecided(entity, programs))
+    .filter((entity) => isUndecided(entity) && needsUsers(entity, programs))
     .map(({ name }) => name)
     .filter((name) => !findByName(spec.entities, name)?.users && !findByName(former?.entities ?? [], name))
   const text =
@@ -58,13 +63,11 @@ export function rootOnlyWarnings(
   return names.length === 0 ? [] : [`${listFirst(names, maxNames)}: ${text}`]
 }
 
-function isUndecided(entity: TopologyEntity, programs: Programs): boolean {
-  const { name, driver, usr, users, hasOnlyRoot, container } = entity
+function isUndecided(entity: TopologyEntity): boolean {
+  return isNamespace(entity) && entity.users === undefined && entity.hasOnlyRoot === undefined
+}
+
+function needsUsers({ name, usr, container }: TopologyEntity, programs: Programs): boolean {
   const isContainer = (programs.get(name) ?? 'no container') !== 'no container'
-  return (
-    isNamespace({ driver }) &&
-    (isContainer || usr === 'host' || (namesProgram(container) && container?.user !== undefined)) &&
-    users === undefined &&
-    hasOnlyRoot === undefined
-  )
+  return isContainer || usr === 'host' || (namesProgram(container) && container?.user !== undefined)
 }

@@ -29,6 +29,13 @@ export interface ImageRef {
 
 export const tinyImage: ImageRef = { name: 'tiny', hash: null }
 
+/** Images that VIOLIN builds by itself. Their machines run no program of their own. */
+export const builtInImages = ['tiny', 'router', 'host'] as const
+
+export function isBuiltInImage(name: string): boolean {
+  return builtInImages.some((one) => one === name)
+}
+
 /** Name of the image that contains only the kernel of virtual machines. */
 export const kernelImageName = 'kernel'
 

@@ -326,7 +326,7 @@ export const entityWords: Words<EntityWords> = {
   users: {
     type: { kind: 'flag' },
     brief:
-      'Gives a `netns` machine users other than root, which virtual machines always have (default: with a container image or `usr: host`)',
+      'Gives a `netns` machine users other than root, which virtual machines always have (default: with an image of your own or `usr: host`)',
     hasDefault: true,
     restarts: true,
     format: recordFormats.machineUsers

@@ -6,6 +6,7 @@ import { isName } from '#core/base/name.ts'
 import {
   encodeManifest,
   type ImageHash,
+  isBuiltInImage,
   kernelImageName,
   layeredFormat,
   type LayerHash,
@@ -30,9 +31,6 @@ import { type ImageProgram, programOf } from './program.ts'
 import { tooManyEntries } from './tree-builder.ts'
 
 const standInUrl = new URL(`run-busybox-${process.arch}.so`, import.meta.url)
-
-/** Images that `image build` creates. Imported images cannot have these names. */
-export const builtInImages = ['tiny', 'router', 'host'] as const
 
 export interface ImportedImage {
   readonly name: string
@@ -179,7 +177,7 @@ function referencesOf(reference: string | null): string[] {
 
 /** Returns the name of an imported image. Throws ViolinError `usage` if it cannot have this one. */
 export function checkName(name: string): string {
-  const isBuiltIn = [...builtInImages, kernelImageName].some((one) => one === name)
+  const isBuiltIn = isBuiltInImage(name) || name === kernelImageName
   if (isName(name) && !isBuiltIn) return name
   const why = isBuiltIn ? 'is a built-in image' : 'is not a valid name for an image'
   throw new ViolinError('usage', `${JSON.stringify(name)} ${why}`, 'choose another one: --as NAME')

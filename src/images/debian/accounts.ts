@@ -1,6 +1,6 @@
 /**
  * Writes the accounts of an image. Those of services have the id of root, because the namespace of a `netns` machine has no
- * other user. A machine with `users:` gives them ids of their own when it starts (slice/machines/netns/accounts.ts).
+ * other user. Other machines give them ids of their own when they start (slice/machines/service-accounts.ts).
  */
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

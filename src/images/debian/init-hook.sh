@@ -2,25 +2,16 @@
 # shellcheck shell=dash
 # shellcheck disable=SC1091 # The file exists only in the image.
 
-# Init scripts recognise a service by its program. For a program with a wrapper (services.ts), that is the moved file.
-is_wrapped() { [ "${1%/*}" = /usr/sbin ] && [ -e "/usr/lib/violin/wrappers/${1##*/}" ]; }
-
-start_stop_wrapped() {
-  local word previous=''
-  for word; do
-    shift
-    if [ "$previous" = --exec ] && is_wrapped "$word"; then
-      set -- "$@" "/usr/lib/violin/${word##*/}" --startas "$word"
-    else
-      set -- "$@" "$word"
-    fi
-    previous=$word
-  done
-  command start-stop-daemon "$@"
-}
+# Debian's /lib/init/init-d-script sets this variable.
+violin_script=${__init_d_script_name:-$0}
 
 # frrinit.sh also reads this file, but its daemons need no help.
-if [ -e "/etc/init.d/${0##*/}" ]; then
+if [ -e "/etc/init.d/${violin_script##*/}" ]; then
+  # As in Debian, the script passes its request to `systemctl`, unless that has called it.
+  case ${INVOCATION_ID:-direct}:${1:-} in
+    direct:start | direct:stop | direct:restart | direct:reload | direct:force-reload | direct:status)
+      exec /usr/lib/violin/systemctl "$1" "${violin_script##*/}"
+      ;;
+  esac
   . /usr/lib/violin/before-service
-  alias start-stop-daemon=start_stop_wrapped
 fi

@@ -24,8 +24,9 @@ export async function applyInstallScripts(
 ): Promise<ServiceNeeds> {
   const needs = serviceNeedsOf({
     scripts,
-    sysusers: await joinedFiles(tree, '/usr/lib/sysusers.d'),
-    tmpfiles: await joinedFiles(tree, '/usr/lib/tmpfiles.d')
+    sysusers: (await textsIn(tree, '/usr/lib/sysusers.d')).join('\n'),
+    tmpfiles: (await textsIn(tree, '/usr/lib/tmpfiles.d')).join('\n'),
+    units: await textsIn(tree, '/usr/lib/systemd/system')
   })
   for (const path of needs.folders) if (isFree(tree, path)) tree.addFolder(path, ofRoot(0o755))
   const isFolder = (path: string): boolean => nodeAt(tree.root, path)?.kind === 'folder'
@@ -125,7 +126,6 @@ async function textOf(tree: TreeBuilder, path: string): Promise<string> {
   return node?.kind === 'file' ? readFile(node.source, 'utf8') : ''
 }
 
-async function joinedFiles(tree: TreeBuilder, folder: string): Promise<string> {
-  const texts = await Promise.all(namesIn(tree, folder).map((name) => textOf(tree, `${folder}/${name}`)))
-  return texts.join('\n')
+function textsIn(tree: TreeBuilder, folder: string): Promise<string[]> {
+  return Promise.all(namesIn(tree, folder).map((name) => textOf(tree, `${folder}/${name}`)))
 }

@@ -2,7 +2,8 @@
 import { existsSync } from 'node:fs'
 import { appendFile, mkdir, rename, symlink, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, relative } from 'node:path'
-import { beforeServicePath, simulateIds } from './init-scripts.ts'
+import { beforeServicePath } from '../layout.ts'
+import { simulateIds } from './init-scripts.ts'
 
 const sshdConfig = 'Include /etc/ssh/sshd_config.d/*.conf\nSubsystem sftp internal-sftp\n'
 
@@ -10,7 +11,7 @@ const sshdConfig = 'Include /etc/ssh/sshd_config.d/*.conf\nSubsystem sftp intern
 const dnsmasqAsRoot =
   'case " $*" in *\\ -[ug]* | *--user* | *--group*) ;; *) set -- --user=root --group= "$@"; esac'
 
-/** Commands for the files that the init scripts of these services read. */
+/** Commands for the files that the units and scripts of these services read. */
 const addedSettings: Readonly<Record<string, readonly string[]>> = {
   // A key in the image would be the same in all machines.
   'etc/default/named': ['[ -e /etc/bind/rndc.key ] || rndc-confgen -a -q -u bind'],

@@ -1,5 +1,10 @@
-# The `systemctl` of built images. They have no systemd, so it runs the init scripts of packages. Its statuses are systemd's.
+# The `systemctl` of built images, which have no systemd. It runs a service's unit (unit.sh), or else its init script. Its
+# statuses are systemd's.
 # shellcheck shell=dash
+
+# As under systemd, a service gets neither the variables nor the folder of its caller.
+[ "$1" = --clean ] || exec env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin "$0" --clean "$@"
+cd / || exit
 
 verb='' units='' now='' quiet=''
 for word; do
@@ -11,23 +16,26 @@ for word; do
   esac
 done
 
-# As under systemd, a service gets neither the variables, the folder nor the output of its caller: it would keep a pipe open.
-init() (
-  output=$(mktemp) && cd / || exit
+# The service must not get the output of the caller: it would keep a pipe open.
+init_script() (
+  output=$(mktemp) || exit
   trap 'cat "$output"; rm "$output"' EXIT
-  env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin "/etc/init.d/$unit" "$1" </dev/null >"$output" 2>&1
+  "/etc/init.d/$unit" "$1" </dev/null >"$output" 2>&1
 )
-is_active() { init status >/dev/null 2>&1; }
+
+is_active() { if [ -n "$has_unit" ]; then unit_is_active; else init_script status >/dev/null; fi; }
+change() { if [ -n "$has_unit" ]; then change_unit "$1"; else init_script "$1"; fi; }
 
 apply() {
   case $verb in
-    start) is_active || init start ;;
-    stop | restart | reload | status) init "$verb" ;;
-    try-restart) ! is_active || init restart ;;
-    reload-or-restart) if is_active; then init force-reload; else init start; fi ;;
+    start) is_active || change start ;;
+    stop | restart | reload | force-reload) change "$verb" ;;
+    status) if [ -n "$has_unit" ]; then print_unit_status; else init_script status; fi ;;
+    try-restart) ! is_active || change restart ;;
+    reload-or-restart) if is_active; then change force-reload; else change start; fi ;;
     # No service starts at a boot, so only `--now` has an effect.
-    enable) [ -z "$now" ] || is_active || init start ;;
-    disable) [ -z "$now" ] || init stop ;;
+    enable) [ -z "$now" ] || is_active || change start ;;
+    disable) [ -z "$now" ] || change stop ;;
     is-active)
       if is_active; then state=active; else state=inactive; fi
       [ -n "$quiet" ] || echo $state
@@ -38,19 +46,23 @@ apply() {
 
 case $verb:$units in
   daemon-reload:) exit 0 ;;
-  start:?* | stop:?* | restart:?* | reload:?* | status:?* | try-restart:?* | reload-or-restart:?* | enable:?* | disable:?* | is-active:?*) ;;
+  start:?* | stop:?* | restart:?* | reload:?* | force-reload:?* | status:?*) ;;
+  try-restart:?* | reload-or-restart:?* | enable:?* | disable:?* | is-active:?*) ;;
   *)
-    echo 'systemctl: this image has no systemd; use start, stop, restart, reload, status or is-active with a service of /etc/init.d' >&2
+    echo 'systemctl: this image has no systemd; use start, stop, restart, reload, status or is-active with the name of a service' >&2
     exit 1
     ;;
 esac
 
 status=0
 for unit in $units; do
-  if [ -f "/etc/init.d/$unit" ]; then
-    apply || status=$?
+  read -r INVOCATION_ID </proc/sys/kernel/random/uuid
+  export INVOCATION_ID
+  if read_unit; then has_unit=yes; else has_unit=''; fi
+  if [ -n "$has_unit" ] || [ -f "/etc/init.d/$unit" ]; then
+    (apply) || status=$?
   else
-    echo "systemctl: /etc/init.d/$unit does not exist; build the image with the package of this service, or start its program yourself" >&2
+    echo "systemctl: the service $unit does not exist; build the image with its package, or start its program yourself" >&2
     status=5
   fi
 done

@@ -20,18 +20,30 @@ chown root:$NAME /var/log/shop
 install -d -o till -m 750 /var/run/till/
 `
 
-test('accounts and folders come from scripts, sysusers.d and tmpfiles.d', () => {
+test('accounts and folders come from scripts, sysusers.d, tmpfiles.d and units', () => {
   const needs = serviceNeedsOf({
     scripts: [script],
     sysusers: '# u old\nu relay -:nogroup "a relay" /run/relay\ng spool - -\nm relay spool\n',
-    tmpfiles: 'd /run/relay 0755 relay relay -\nr! /run/relay.lock\nd /run/%t 0755\n'
+    tmpfiles: 'd /run/relay 0755 relay relay -\nr! /run/relay.lock\nd /run/%t 0755\n',
+    units: [
+      'User=till\nReadWritePaths=-/var/log/till /run/till.pid /etc/till\n',
+      'ReadWritePaths=/var/lib/other\n'
+    ]
   })
   assert.deepEqual(needs, {
     users: ['_shop', 'till', 'relay'],
     groups: ['audit', 'spool'],
-    folders: ['/var/log/shop', '/var/cache/shop', '/run/till', '/run/relay', '/var/lib/shop'],
+    folders: [
+      '/var/log/shop',
+      '/var/cache/shop',
+      '/run/till',
+      '/run/relay',
+      '/var/lib/shop',
+      '/var/log/till'
+    ],
     writers: new Map([
       ['/var/lib/shop', '_shop'],
+      ['/var/log/till', 'till'],
       ['/var/log/shop', '_shop'],
       ['/run/till', 'till'],
       ['/run/relay', 'relay']

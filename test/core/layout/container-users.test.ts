@@ -25,3 +25,22 @@ test('users exclude no host of a container, and one that stays without them gets
   )
   assert.match(rootOnlyWarnings(written, programs, spec, null).join(), /^free: .*--driver uml/)
 })
+
+test('a machine with a built image gets users if that excludes none of its hosts', () => {
+  const hosts = [{ ...host('A'), hasSubordinateIds: true }, host('B')]
+  const [driver, on] = ['netns', hosts[0]?.name ?? ''] as const
+  const written = topology(
+    [lan('l', '10.0.0.0/24')],
+    [
+      entity('pinned', ['l'], { driver, image: 'course', on }),
+      entity('free', ['l'], { driver, image: 'course' }),
+      entity('router', ['l'], { driver, image: 'router', on })
+    ]
+  )
+  const programs = new Map(written.entities.map(({ name }) => [name, 'no container'] as const))
+  const decided = withContainerUsers(written, programs, hosts, null)
+  assert.deepEqual(
+    decided.entities.filter(({ users }) => users).map(({ name }) => name),
+    ['pinned']
+  )
+})

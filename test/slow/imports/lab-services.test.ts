@@ -11,7 +11,7 @@ import { apply, exec, inside, meshOf, remove, succeeded, until } from '../../sup
 const mesh = await meshOf('p1')
 after(() => mesh[Symbol.asyncDispose]())
 const home = mesh.host('p1')
-const hash = await giveRouterImage(home.folder, ['bind9', 'apache2', 'bird2'])
+const hash = await giveRouterImage(home.folder, ['bind9', 'apache2'])
 const builtFrr = 'quay.io/frrouting/frr:containerlab-built'
 for (const image of ['kathara/bind', 'kathara/apache', builtFrr])
   await new ImageStore(join(home.folder, 'images')).name(imageNameOf(image), hash)
@@ -72,9 +72,6 @@ for (const driver of ['netns', 'uml']) {
     await assertControlled('web', 'apache2')
     await untilPrinted('web', 'curl -s http://www.shop.test', /^welcome$/m)
     await inside(home, 'lab/dns', 'rndc', 'flush')
-    // The init script must find this program behind its wrapper.
-    const bird = 'systemctl start bird && pidof bird && systemctl stop bird && ! pidof bird'
-    await inside(home, 'lab/dns', 'sh', '-c', bird)
   })
 
   test(`the kind frr runs its daemons, and follows the default route of OSPF: ${driver}`, async (t) => {

@@ -1,5 +1,6 @@
 /** Commands that set up the accounts of a `netns` machine. They run in its first shell, where a failure only leaves a file as it is. */
 import { toolsFolder } from '#images/layout.ts'
+import { serviceAccountsScript } from '../service-accounts.ts'
 
 const tools = `/${toolsFolder}`
 
@@ -7,21 +8,6 @@ const tools = `/${toolsFolder}`
 const accountsOfRoot = [
   `${tools}/sed -i -E 's/^([^:]*:[^:]*):[0-9]+:[0-9]+:/\\1:0:0:/' /etc/passwd`,
   `${tools}/sed -i -E 's/^([^:]*:[^:]*):[0-9]+:/\\1:0:/' /etc/group`
-]
-
-/**
- * Debian images give the users of services the id of root (images/debian/accounts.ts). This gives each its own: the one
- * that Debian reserves, or one of the system's range. FRR requires its user in the group of its sockets.
- */
-const serviceAccounts = [
-  String.raw`renumber='BEGIN { FS = OFS = ":"; id["tty"] = 5; id["www-data"] = 33 }
-$3 == 0 && $1 != "root" {
-  if (!($1 in id)) id[$1] = 900 + count++
-  $3 = id[$1]
-  if (NF > 4) { $4 = $3; $6 = "/nonexistent" } else if ($1 == "frrvty") $4 = "frr,root"
-}
-{ print >(FILENAME "+") }'`,
-  `${tools}/awk "$renumber" /etc/passwd /etc/group && ${tools}/mv /etc/passwd+ /etc/passwd && ${tools}/mv /etc/group+ /etc/group`
 ]
 
 /** The image `tiny` of `netns` machines has no accounts otherwise. */
@@ -47,7 +33,7 @@ export function accountsScript(
   const withUsers = {
     tiny: [...usualModes, ...tinyAccounts],
     host: [...usualModes, ...hostAccounts],
-    debian: serviceAccounts,
+    debian: [serviceAccountsScript],
     container: [],
     copy: []
   }

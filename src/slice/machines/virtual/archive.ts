@@ -8,11 +8,12 @@ import { quote, withVariables } from '#core/base/shell.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { prepareKernel } from '#core/run/kernel-needs.ts'
 import { hasOffloads } from '#core/run/offload.ts'
+import { isBuiltInImage } from '#core/spec/image.ts'
 import { isShellVariable } from '#core/spec/programs.ts'
 import { stopGraceMs } from '#core/spec/service-words.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import type { ImageProgram } from '#images/container/program.ts'
-import { tinyFolders, tinyLinks, toolsOf } from '#images/layout.ts'
+import { beforeServicePath, tinyFolders, tinyLinks, toolsOf } from '#images/layout.ts'
 import { machineSettings } from '#core/run/kernel-settings/table.ts'
 import { parentFolders } from '#core/spec/stored-files.ts'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
@@ -26,6 +27,7 @@ import type { HostFolder } from '../stored-files.ts'
 import { threadHolderFile } from '../hold-threads.ts'
 import { launcherFile } from '../launch.ts'
 import { programScript } from '../program-script.ts'
+import { serviceAccountsScript } from '../service-accounts.ts'
 import { startFolder, watchedProgram } from '../watched-program.ts'
 import { leastFree, needsDiskWatch } from '../full-disk.ts'
 import { installScript } from '../install-script.ts'
@@ -65,6 +67,14 @@ export interface ArchiveInput {
 const mountPoints = ['proc', 'sys', 'dev']
 const diskCheckSeconds = 10
 
+/** Images without that script have no folders for other users, so their services keep the id of root. */
+const accountsScript = `[ -e ${beforeServicePath} ] || exit 0\n${serviceAccountsScript}\n`
+
+/** Returns whether the machine has an image that the user has built. The services of built-in images all run as root. */
+function hasAddedServices({ entity, program, hasOwnSystem }: ArchiveInput): boolean {
+  return program === null && hasOwnSystem !== true && !isBuiltInImage(entity.image.name)
+}
+
 /** Returns the archive, uncompressed. Throws ViolinError `refused` for a file at an impossible path. */
 export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   const { entity, copy } = input
@@ -88,6 +98,7 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   ]
   if (isService(entity)) scripts.push(imageEntry(nameServerFile(entity)))
   if (input.program !== null) scripts.push(text('violin/container', ''))
+  if (hasAddedServices(input)) scripts.push(text('violin/accounts', accountsScript))
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))
   if (program !== null) scripts.push(programEntry(entity, program), imageEntry(threadHolderFile(entity)))
   const wait = startupWait(entity, program)
