@@ -1,5 +1,6 @@
 /** A button that says why its action is impossible. Unlike a disabled button, it takes the focus and a tap. */
-import type { ComponentProps, VNode } from 'preact'
+import { type ComponentProps, render, type VNode } from 'preact'
+import { CodeSpans } from './code-spans.tsx'
 
 type ActionProps = Omit<ComponentProps<'button'>, 'disabled'> & {
   /** Why the action is impossible now; empty or false: it is possible. */
@@ -20,11 +21,8 @@ export function Action({ obstacle, ...button }: ActionProps): VNode {
 
 /** Shows a text beside a button until the next key, tap or scroll. It is outside of the panels, which would clip it. */
 function explain(button: HTMLElement, text: string): void {
-  const note = Object.assign(document.createElement('p'), {
-    className: 'obstacle',
-    role: 'alert',
-    textContent: text
-  })
+  const note = Object.assign(document.createElement('p'), { className: 'obstacle', role: 'alert' })
+  render(<CodeSpans text={text} />, note)
   const parent = button.closest('dialog') ?? document.body
   parent.append(note)
   const { left, top, bottom } = button.getBoundingClientRect()

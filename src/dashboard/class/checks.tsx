@@ -2,12 +2,17 @@
 import type { VNode } from 'preact'
 import type { StoredRun } from '#api/pages/class-page.ts'
 import type { CheckResult } from '#core/spec/check.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Mark } from './parts.tsx'
 
 export function Checks({ results, note }: StoredRun): VNode {
   return (
     <>
-      {note !== '' && <p class="reason starting">{note}</p>}
+      {note !== '' && (
+        <p class="reason starting">
+          <CodeSpans text={note} />
+        </p>
+      )}
       <ul class="checks">
         {results.map((result) => (
           <Result key={result.name} {...result} />

@@ -5,6 +5,7 @@ import type { CopyView, Visit } from '#api/pages/class-page.ts'
 import type { Show, Stats } from '#api/results.ts'
 import { addRates, type Rates } from '#picture/rates.ts'
 import { summarize, type Summary } from '#picture/summary.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { ThemeButton } from '../components/header.tsx'
 import { Icon } from '../base/icons.tsx'
 import { useDock } from '../dock/dock.ts'
@@ -113,7 +114,10 @@ function CopyHeader(props: CopyProps & { readonly copy: CopyView; readonly isOld
       </h1>
       <p class={`summary ${health ?? ''}`} role="status">
         {health !== undefined && <Icon name={health === 'broken' ? 'lost' : health} />}
-        <span>{summary?.text}</span> <small>{summary?.details}</small>
+        <span>{summary?.text}</span>{' '}
+        <small>
+          <CodeSpans text={summary?.details ?? ''} />
+        </small>
       </p>
       <small class="expiry">Link valid until {formatMoment(visit.expiresAt)}</small>
       <ThemeButton />

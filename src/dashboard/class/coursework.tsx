@@ -2,6 +2,7 @@
 import type { VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { ClassAnswers, CopyView } from '#api/pages/class-page.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Icon } from '../base/icons.tsx'
 import { type Polled, usePolled } from '../state/polled.ts'
 import { Checks } from './checks.tsx'
@@ -54,7 +55,7 @@ export function CourseworkPanel(props: CourseworkProps): VNode {
         {describeRun(run)}
       </p>
       <p class="reason broken" role="alert">
-        {refusal || describeFailure('The run', run.failure)}
+        <CodeSpans text={refusal || describeFailure('The run', run.failure)} />
       </p>
       <div class="actions" hidden={show === null}>
         <button aria-disabled={isPaused || state !== 'idle'} onClick={check}>
@@ -131,7 +132,14 @@ function Views({ student, copy: { version, run, handIns }, chosen, choose }: Vie
         aria-label={view}
         class={view === 'Checks' && run.outdated !== null ? 'outdated' : ''}
       >
-        {view === 'Task' && (task === null ? <p class="broken">{problem}</p> : <Markdown {...task} />)}
+        {view === 'Task' &&
+          (task === null ? (
+            <p class="broken">
+              <CodeSpans text={problem} />
+            </p>
+          ) : (
+            <Markdown {...task} />
+          ))}
         {view === 'Checks' && run.last !== null && <Checks {...run.last} />}
         {view === 'History' && <History student={student} handIns={handIns} />}
       </section>

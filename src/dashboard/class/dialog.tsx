@@ -1,6 +1,7 @@
 /** A question before an action. Closing it returns the focus to the button that opened it. */
 import type { ComponentChildren, VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { failureText } from './requests.ts'
 
 export interface Choice {
@@ -52,7 +53,7 @@ export function Dialog({ title, subject, choices, isLoading = false, closed, chi
       <h2 id="question-title">{title}</h2>
       {children}
       <p class={isSent ? 'starting' : 'broken'} role="alert">
-        {isSent ? `${subject} is in progress…` : failure}
+        <CodeSpans text={isSent ? `${subject} is in progress…` : failure} />
       </p>
       <div class="actions">
         <button autofocus onClick={close}>

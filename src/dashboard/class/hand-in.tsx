@@ -2,6 +2,7 @@
 import type { VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import type { CopyView } from '#api/pages/class-page.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Dialog } from './dialog.tsx'
 import { describeFailure, formatMoment, outdatedTexts } from './parts.tsx'
 import { askClass, inTime, LostAnswerError } from './requests.ts'
@@ -97,7 +98,7 @@ export function HandInStatus({
     <div role="status">
       {status !== null && (
         <p class="hand-in" data-state={status.state}>
-          {status.text}
+          <CodeSpans text={status.text} />
         </p>
       )}
       {last === undefined && status === null && <p class="hand-in">No hand-in yet</p>}

@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Show, ShowEntity } from '#api/results.ts'
 import { healthOf } from '#picture/summary.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Icon, stateIcon } from '../base/icons.tsx'
 import type { Dock } from '../dock/dock.ts'
 import { Panes } from '../dock/panes.tsx'
@@ -87,7 +88,9 @@ function Failures({ entities }: Pick<Show, 'entities'>): VNode {
     <ul class="failures" hidden={failed.length === 0}>
       {failed.map(({ name, reason, canEnter }) => (
         <li key={name}>
-          <span class="broken">{`${name} failed: ${reason}`}</span>
+          <span class="broken">
+            <CodeSpans text={`${name} failed: ${reason}`} />
+          </span>
           {canEnter && <div>Its links are down. Mend it in its console, then restart it, or reset it.</div>}
         </li>
       ))}

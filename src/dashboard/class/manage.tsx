@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks'
 import type { ProgressRow } from '#api/pages/class-page.ts'
 import type { Outcome } from '#core/class/class.ts'
 import type { ResultChoice } from '#core/class/results.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { saveFile } from '../state/save-file.ts'
 import { Dialog } from './dialog.tsx'
 import { formatMoment } from './parts.tsx'
@@ -50,7 +51,7 @@ export function useManaging(name: string, refresh: () => Promise<void>): Managin
       <div class="outcomes" role="status">
         {lines.map(({ tone, text }) => (
           <p key={text} class={tone}>
-            {text}
+            <CodeSpans text={text} />
           </p>
         ))}
       </div>
@@ -143,10 +144,14 @@ function ResetDialog({ target, act, closed }: ChangeProps<Target>): VNode {
       </p>
       {warnings?.map((warning) => (
         <p key={warning} class="broken">
-          {warning}
+          <CodeSpans text={warning} />
         </p>
       ))}
-      {problem !== '' && <p class="broken">It is unknown whether the files fit into the trash: {problem}</p>}
+      {problem !== '' && (
+        <p class="broken">
+          It is unknown whether the files fit into the trash: <CodeSpans text={problem} />
+        </p>
+      )}
     </Dialog>
   )
 }

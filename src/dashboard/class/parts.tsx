@@ -3,13 +3,16 @@ import type { VNode } from 'preact'
 import type { CheckRun, Failure, HandIn } from '#api/pages/class-page.ts'
 import type { Outdated } from '#core/class/outdated.ts'
 import type { CheckResult } from '#core/spec/check.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Icon } from '../base/icons.tsx'
 
 export function Notice({ title, text }: { readonly title: string; readonly text: string }): VNode {
   return (
     <main class="notice">
       <h1>{title}</h1>
-      <p>{text}</p>
+      <p>
+        <CodeSpans text={text} />
+      </p>
     </main>
   )
 }
@@ -29,7 +32,7 @@ export function OldBanner({
   if (problem === '') return null
   return (
     <p class="behind old-banner" role="alert">
-      <b>This page shows the state of {formatMoment(answeredAt)}:</b> {problem}
+      <b>This page shows the state of {formatMoment(answeredAt)}:</b> <CodeSpans text={problem} />
     </p>
   )
 }

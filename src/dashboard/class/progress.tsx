@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { ProgressRow, Visit } from '#api/pages/class-page.ts'
 import { type Progress, progressOf } from '#core/class/progress.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { ThemeButton } from '../components/header.tsx'
 import { Icon } from '../base/icons.tsx'
 import { useFocusAfter } from './focus.ts'
@@ -61,7 +62,7 @@ export function ProgressPage({ visit, enter, left }: ProgressProps): VNode {
         </button>
         <ClassButtons visit={visit} start={start} />
         <p class="broken" role="alert">
-          {failure}
+          <CodeSpans text={failure} />
         </p>
       </div>
       {view}

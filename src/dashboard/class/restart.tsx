@@ -1,5 +1,6 @@
 /** The question before a restart or a reset of one machine, with what the machine would lose. */
 import type { VNode } from 'preact'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Dialog } from './dialog.tsx'
 import { askClass, useOneAnswer } from './requests.ts'
 
@@ -48,7 +49,11 @@ export function RestartDialog({ student, entity, change, refresh, closed }: Rest
         {losses?.map((loss) => (
           <li key={loss}>{loss}</li>
         ))}
-        {problem !== '' && <li>its typed settings, which cannot be listed: {problem}</li>}
+        {problem !== '' && (
+          <li>
+            its typed settings, which cannot be listed: <CodeSpans text={problem} />
+          </li>
+        )}
         <li>other settings that you typed, such as MTUs and those of sysctl</li>
         <li>the programs that you started, and its open consoles</li>
       </ul>

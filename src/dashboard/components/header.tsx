@@ -5,6 +5,7 @@ import type { ListRow, Show } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
 import { listFaults } from '#core/faults/active.ts'
 import { summarize } from '#picture/summary.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Action } from '../base/action.tsx'
 import { Find } from './find.tsx'
 import { focusNext } from '../base/focus.ts'
@@ -96,7 +97,10 @@ function Summary({ show, isOutdated }: { readonly show: Show; readonly isOutdate
   return (
     <p class={`summary ${health}`} role="status" title={details}>
       <Icon name={icons[health]} />
-      <span>{text}</span> <small>{details}</small>
+      <span>{text}</span>{' '}
+      <small>
+        <CodeSpans text={details} />
+      </small>
     </p>
   )
 }
@@ -109,7 +113,7 @@ function OutageNotice({ problem }: { readonly problem: string }): VNode | null {
     <p class="outage" role="alert">
       <Icon name="lost" />{' '}
       <b>{sinceMs === null ? 'Not up to date:' : `Not updated since ${formatTime(sinceMs)}:`}</b>{' '}
-      {printable(cause)}
+      <CodeSpans text={printable(cause)} />
     </p>
   )
 }

@@ -3,6 +3,7 @@ import type { RefObject, VNode } from 'preact'
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { filterOf, type PacketFilter } from '#packet/filter.ts'
 import { type ListedPacket, maxListedPackets } from '#packet/list.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Action } from '../base/action.tsx'
 import type { Capture } from '../state/captures.ts'
 import { formatPacketTime, PacketDetails, placeAfter } from './packet-details.tsx'
@@ -113,7 +114,11 @@ function Controls({ capture, isPaused, setPaused, matching }: ControlsProps): VN
       </Action>
       <span class="count">
         {describeCount(capture, matching)}
-        {capture.problem !== '' && <span class="broken" role="alert">{` · ${capture.problem}`}</span>}
+        {capture.problem !== '' && (
+          <span class="broken" role="alert">
+            <CodeSpans text={` · ${capture.problem}`} />
+          </span>
+        )}
       </span>
       <Action obstacle={capture.bytes === 0 && 'Nothing has been captured'} onClick={() => capture.save()}>
         {capture.isRunning ? 'Stop and save' : 'Save again'}

@@ -2,6 +2,7 @@
 import type { RefObject, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { Plan, PlanStep } from '#api/results.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Icon } from '../base/icons.tsx'
 import type { TextField } from '../editor.ts'
 import { Buttons } from './buttons.tsx'
@@ -37,7 +38,11 @@ export function TopologyEditor({ draft, selected, report, message = '', close }:
       )}
       <div class="text" ref={place} />
       <div class="plan" role="status">
-        {message !== '' && <p>{message}</p>}
+        {message !== '' && (
+          <p>
+            <CodeSpans text={message} />
+          </p>
+        )}
         {planned === null && (
           <p class="dim">
             {isEdited || file !== undefined
@@ -48,7 +53,7 @@ export function TopologyEditor({ draft, selected, report, message = '', close }:
         {planned !== null && 'problem' in planned && (
           <p class="broken">
             {planned.problem.line > 0 && <b>{`Line ${planned.problem.line}: `}</b>}
-            {planned.problem.message}
+            <CodeSpans text={planned.problem.message} />
           </p>
         )}
         {plan !== null && <Changes plan={plan} changes={changes} />}
@@ -108,11 +113,13 @@ function Changes({ plan, changes }: { readonly plan: Plan; readonly changes: rea
     <>
       {changes.length === 0 && <p class="dim">This text changes nothing.</p>}
       {plan.refused !== undefined && (
-        <p class="broken">{`${plan.refused.message}; ${plan.refused.remedy}`}</p>
+        <p class="broken">
+          <CodeSpans text={`${plan.refused.message}; ${plan.refused.remedy}`} />
+        </p>
       )}
       {plan.displaced?.map((text) => (
         <p key={text} class="broken">
-          {text}
+          <CodeSpans text={text} />
         </p>
       ))}
       <ul>

@@ -2,6 +2,7 @@
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { EditAnswers, Stroke } from '#api/pages/dashboard.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Icon } from '../base/icons.tsx'
 
 /** Adds a stroke to the text. Rejects with the reason if that is impossible. */
@@ -56,7 +57,9 @@ export function Notice({ notice, dismiss }: Edits): VNode | null {
   if (notice === null) return null
   return (
     <div class={`bar map-notice${notice.isRefusal ? ' refused' : ''}`} role="alert">
-      {notice.text}
+      <span>
+        <CodeSpans text={notice.text} />
+      </span>
       <button aria-label="Close the notice" onClick={dismiss}>
         <Icon name="close" />
       </button>

@@ -14,6 +14,7 @@ import {
 } from '#core/spec/link.ts'
 import { type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
 import { maxTraceFileBytes, parseTraceFile } from '#topology/links/trace-file.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Action } from '../base/action.tsx'
 import type { LinkChange as LinkRequest } from '../state/actions.ts'
 import { Command } from './parts.tsx'
@@ -85,7 +86,7 @@ export function Conditions({ link, obstacle, change }: ConditionsProps): VNode {
       {others.length > 0 && <p>{`Also: ${joinLinkSettings(Object.fromEntries(others))}`}</p>}
       {problem !== null && (
         <p class="broken" role="alert">
-          {problem.text}
+          <CodeSpans text={problem.text} />
         </p>
       )}
       <div class="actions">

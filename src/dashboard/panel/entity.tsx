@@ -8,6 +8,7 @@ import { type ActiveFault, listFaults } from '#core/faults/active.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { describeState } from '#core/status/state-words.ts'
 import { endedProgramOf, healthOf, programSummary } from '#picture/summary.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Action } from '../base/action.tsx'
 import { FaultList } from '../base/fault-list.tsx'
 import { Icon, stateIcon } from '../base/icons.tsx'
@@ -44,11 +45,15 @@ export function EntityPanel(props: PanelProps & { readonly entity: ShowEntity })
           </>
         )}
       </p>
-      {reason !== '' && <p class="reason">{reason}</p>}
+      {reason !== '' && (
+        <p class="reason">
+          <CodeSpans text={reason} />
+        </p>
+      )}
       <FaultList faults={faultsOf(show, entity)} healing={{ obstacle, heal: actions.heal }} />
       {warnings.map((warning) => (
         <p key={warning} class="reason broken">
-          {warning}
+          <CodeSpans text={warning} />
         </p>
       ))}
       {entity.keep === true && <p class="dim">Keeps its files on its host</p>}

@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { LogMessage } from '#api/pages/dashboard.ts'
 import { printableLines } from '#core/base/printable.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { openSocket } from '../state/api.ts'
 
 /** Pause before the next session, after a restart of the machine or a refusal. */
@@ -32,7 +33,11 @@ export function MachineLog(props: LogProps): VNode {
   }
   return (
     <>
-      {error !== '' && <p class="reason dim">{error}</p>}
+      {error !== '' && (
+        <p class="reason dim">
+          <CodeSpans text={error} />
+        </p>
+      )}
       <pre ref={box} class="log" tabIndex={0} aria-label={`Log of ${props.entity}`} onScroll={onScroll}>
         {text === '' ? (
           <span class="dim">Nothing printed yet</span>

@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import type { ShowLan } from '#api/results.ts'
 import { describeLink, isCut } from '#picture/conditions.ts'
 import { healthOf, troubleOf } from '#picture/summary.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Icon, stateIcon } from '../base/icons.tsx'
 import { Go, type PanelProps } from './parts.tsx'
 import { counted } from '#core/base/list-first.ts'
@@ -20,7 +21,9 @@ export function Overview({ show, select }: PanelProps): VNode {
         {impaired.map((entity) => (
           <li key={entity.name} class={healthOf(entity)}>
             <Icon name={stateIcon(entity)} /> <Go kind="entity" name={entity.name} select={select} />{' '}
-            <span>{troubleOf(entity) || entity.state}</span>
+            <span>
+              <CodeSpans text={troubleOf(entity) || entity.state} />
+            </span>
           </li>
         ))}
         <ChangedLinks show={show} select={select} />

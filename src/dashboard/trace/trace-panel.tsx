@@ -4,6 +4,7 @@ import { useMemo } from 'preact/hooks'
 import type { Show } from '#api/results.ts'
 import { describeResult, describeWay, hostsOf, rowsOf } from '#core/trace/describe.ts'
 import type { Trace, TraceDrop, TraceHop } from '#core/trace/result.ts'
+import { CodeSpans } from '../base/code-spans.tsx'
 import { Action } from '../base/action.tsx'
 import { Icon } from '../base/icons.tsx'
 import type { Tracing } from './state.ts'
@@ -20,7 +21,11 @@ export function TracePanel({ show, tracing }: { readonly show: Show; readonly tr
       <div role="status">
         {outcome.kind === 'none' && <p class="dim">Click two machines, or type their names.</p>}
         {outcome.kind === 'waiting' && <p class="dim">Waiting for the reply…</p>}
-        {outcome.kind === 'failed' && <p class="trace-result failed">{outcome.message}</p>}
+        {outcome.kind === 'failed' && (
+          <p class="trace-result failed">
+            <CodeSpans text={outcome.message} />
+          </p>
+        )}
         {outcome.kind === 'done' && <Result trace={outcome.trace} />}
       </div>
       {outcome.kind === 'done' && <Directions trace={outcome.trace} />}
@@ -72,7 +77,11 @@ function Result({ trace }: { readonly trace: Trace }): VNode {
   return (
     <p class={`trace-result${trace.answered ? '' : ' failed'}`}>
       <b>{describeResult(trace)}</b>
-      {trace.drop !== null && <small>{trace.drop.remedy}</small>}
+      {trace.drop !== null && (
+        <small>
+          <CodeSpans text={trace.drop.remedy} />
+        </small>
+      )}
       {trace.unwatched.map(({ host, reason }) => (
         <small key={host}>
           Not watched: {host} {reason}

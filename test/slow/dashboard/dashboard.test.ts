@@ -177,7 +177,7 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     await page.click('.cm-line >> text=alice')
     await page.keyboard.press('End')
     await page.keyboard.type('\ndave: { lann: lab }')
-    await page.waitForSelector('.plan >> text=Line 14: unknown key `lann`; did you mean `lan`?')
+    await page.waitForSelector('.plan >> text=Line 14: unknown key lann; did you mean lan?')
     await page.waitForSelector('.cm-lintRange-error')
     for (let step = 0; step < ': lab }'.length; step++) await page.keyboard.press('ArrowLeft')
     await page.keyboard.press('Backspace')

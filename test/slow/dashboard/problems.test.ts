@@ -89,7 +89,7 @@ test('status, both libraries, the metrics and the dashboard have the same proble
   assert.equal(await page.textContent('.pages .severity.error'), String(all.length))
   await page.click('.pages >> text=Problems')
   await page.waitForSelector('.problems li')
-  assert.deepEqual(await page.locator('.problems li code').allTextContents(), allCodes)
+  assert.deepEqual(await page.locator('.problems .subject code').allTextContents(), allCodes)
   assert.match(await page.innerText('.problems li:last-child'), /<img src=x>[^]*→ violin show net/)
   assert.deepEqual(errors, [])
 })

@@ -4,6 +4,7 @@ import { after, test } from 'node:test'
 import type { Page } from 'playwright-core'
 import type { Show } from '#api/results.ts'
 import type { ProgramStatus } from '#core/status/program.ts'
+import { crashNotice } from '#core/status/reasons.ts'
 import { maxLogLength } from '#web/ui/logs.ts'
 import { apply, clientOf, inside, sharedMesh } from '../../support/world.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
@@ -59,6 +60,23 @@ test('a fault shows in the panel and on the map, and is no failure', async () =>
   assert.match((await page.getAttribute('.node[data-entity="r1"]', 'title')) ?? '', /r1 is killed/)
   assert.equal(await page.locator('.node[data-entity="r1"] .badge').count(), 1)
   assert.equal(await page.locator('.node.broken').count(), 0)
+})
+
+test('the commands in a reason show as code, and markup stays text', async () => {
+  const warnings = ['run `<img src=x>`', "cannot link `a' to `b'"]
+  const crash = { state: 'pending', reason: crashNotice, faults: { isCrashed: true }, warnings } as const
+  const entities = ring.entities.map((one) => (one.name === 'r1' ? { ...one, ...crash } : one))
+  const { address } = await openDashboard(scriptedDaemon([{ ...ring, entities }]), stack)
+  const page = await openPanel(address, 'r1')
+  await page.waitForSelector('.reason')
+  assert.deepEqual(await page.locator('.reason code').allTextContents(), [
+    'violin fault resume',
+    '<img src=x>'
+  ])
+  assert.equal(await page.locator('.reason').last().textContent(), warnings[1])
+  await page.click('.panel .close')
+  assert.match(await page.innerText('.ill'), /its power is cut until violin fault resume/)
+  assert.doesNotMatch(await page.innerText('header'), /`/)
 })
 
 test('the health of a program shows in the header, on the map and in the panel', async () => {

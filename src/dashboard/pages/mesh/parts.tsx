@@ -4,6 +4,7 @@ import { useContext, useState } from 'preact/hooks'
 import type { HostRow } from '#api/results.ts'
 import { formatAgo } from '#core/base/duration.ts'
 import { printable } from '#core/base/printable.ts'
+import { CodeSpans } from '../../base/code-spans.tsx'
 import { CurrentOutage } from '../../state/outage.ts'
 
 /** Rows that a table shows at first, and adds with each *Show more*. */
@@ -14,7 +15,7 @@ export function Problem({ text }: { readonly text: string }): VNode | null {
   const outage = useContext(CurrentOutage)
   return text === '' || text === outage?.cause ? null : (
     <p class="problem" role="alert">
-      {printable(text)}
+      <CodeSpans text={printable(text)} />
     </p>
   )
 }

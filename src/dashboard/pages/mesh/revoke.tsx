@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { HostRow, Revoked } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
+import { CodeSpans } from '../../base/code-spans.tsx'
 import { Action } from '../../base/action.tsx'
 import { ask } from '../../state/api.ts'
 import { Problem } from './parts.tsx'
@@ -64,7 +65,9 @@ function Consequences({ others, warnings = [] }: Revoked): VNode {
   return (
     <ul class="consequences">
       {[...also, ...warnings].map((text) => (
-        <li key={text}>{printable(text)}</li>
+        <li key={text}>
+          <CodeSpans text={printable(text)} />
+        </li>
       ))}
     </ul>
   )

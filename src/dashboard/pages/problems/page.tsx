@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import { useContext, useEffect } from 'preact/hooks'
 import { printable } from '#core/base/printable.ts'
 import type { Problem } from '#core/status/problems/problem.ts'
+import { CodeSpans } from '../../base/code-spans.tsx'
 import { PageHeader } from '../../components/header.tsx'
 import { CurrentOutage } from '../../state/outage.ts'
 import { usePageTitle } from '../../state/page.ts'
@@ -19,7 +20,7 @@ export function ProblemsPage(): VNode {
       <main>
         {failure !== '' && outage === null && (
           <p class="broken" role="alert">
-            {printable(failure)}
+            <CodeSpans text={printable(failure)} />
           </p>
         )}
         {problems?.length === 0 && <p class="dim">Nothing needs attention.</p>}
@@ -42,8 +43,14 @@ function Entry({ problem }: { readonly problem: Problem }): VNode {
         <b>{printable(name)}</b>
         <code class="dim">{code}</code>
       </div>
-      <p>{printable(detail)}</p>
-      {remedy !== '' && <p class="remedy">{`→ ${printable(remedy)}`}</p>}
+      <p>
+        <CodeSpans text={printable(detail)} />
+      </p>
+      {remedy !== '' && (
+        <p class="remedy">
+          <CodeSpans text={`→ ${printable(remedy)}`} />
+        </p>
+      )}
     </li>
   )
 }

@@ -1,5 +1,6 @@
 /** The footer: the events, or a console or capture. */
 import type { VNode } from 'preact'
+import { CodeSpans } from '../../base/code-spans.tsx'
 import { Action } from '../../base/action.tsx'
 import type { Dock } from '../../dock/dock.ts'
 import { Panes } from '../../dock/panes.tsx'
@@ -24,11 +25,15 @@ export function Footer(props: FooterProps): VNode {
   const { violin, message, warning, events, chosen, past, choose, replay, dock } = props
   return (
     <footer>
-      {warning !== '' && <p class="behind">{warning}</p>}
+      {warning !== '' && (
+        <p class="behind">
+          <CodeSpans text={warning} />
+        </p>
+      )}
       <div class="tabs">
         <Tabs dock={dock} first="What happened" label="Events, consoles and captures" />
         <span class={`message${message.isError ? ' broken' : ''}`} role="status">
-          {message.text}
+          <CodeSpans text={message.text} />
         </span>
         {past !== null && <span class="past">You see {formatTime(past.at)}</span>}
         <Action

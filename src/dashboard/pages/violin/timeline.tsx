@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { listFirst } from '#core/base/list-first.ts'
 import { failuresIn } from '#core/status/failures.ts'
+import { CodeSpans } from '../../base/code-spans.tsx'
 import { Action } from '../../base/action.tsx'
 import { Icon, type IconName } from '../../base/icons.tsx'
 import { formatTime } from '../../base/time.ts'
@@ -59,7 +60,7 @@ export function Timeline({ list, gaps, chosen, choose }: Events & Pick<Past, 'ch
       })}
       {gaps.map((text) => (
         <li key={text} class="missing broken">
-          {text}
+          <CodeSpans text={text} />
         </li>
       ))}
     </ol>
@@ -84,7 +85,9 @@ function Card({
     >
       <Icon name={icon} />
       <b>{title}</b>
-      <span>{cause}</span>
+      <span>
+        <CodeSpans text={cause} />
+      </span>
       <time>{`${formatTime(at)} on ${listFirst(hosts, 3)}`}</time>
     </Action>
   )
