@@ -36,6 +36,23 @@ test('names the host of each machine and vSwitch, so that a failover is visible'
   await page.waitForSelector('[data-host-name]', { state: 'detached' })
 })
 
+test('the legend shows whole on a phone that a host does not answer', async () => {
+  const { address } = await openDashboard(
+    scriptedDaemon([{ ...campus, stale: campus.hosts.slice(-2) }]),
+    stack
+  )
+  const { page } = await openPage(browser, address, { width: 390, height: 844 }, stack)
+  await page.waitForSelector('.legend >> text=does not answer')
+  const hidden = await page.$eval('.legend', (legend) => [
+    legend.scrollWidth - legend.clientWidth,
+    legend.scrollHeight - legend.clientHeight
+  ])
+  assert.deepEqual(hidden, [0, 0])
+  const frame = (await page.locator('.frame').boundingBox())!
+  const legend = (await page.locator('.legend').boundingBox())!
+  assert.ok(legend.y >= frame.y + frame.height, 'the legend covers no node')
+})
+
 test('fills the canvas with 100 machines, keeps the ends of their names, and labels links after a zoom', async () => {
   const page = await open(scriptedDaemon([fabric]))
   const boxOf = async (selector: string) => (await page.locator(selector).boundingBox())!
