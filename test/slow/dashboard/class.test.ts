@@ -1,7 +1,7 @@
 /** The pages of a class in Chromium, over a daemon in memory. */
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import type { Browser } from 'playwright-core'
+import type { Browser, Page } from 'playwright-core'
 import { openRoom, resultsOf } from '../../web/class/classroom.ts'
 import { openBrowser, openPage } from './browser.ts'
 
@@ -131,5 +131,42 @@ describe('the pages of a class', { timeout: 120_000 }, () => {
     await page.click('text=All students')
     await page.waitForSelector('[data-student="alice"]')
     assert.deepEqual(errors, [])
+  })
+})
+
+describe('the actions of a teacher', { timeout: 120_000 }, () => {
+  const stack = new AsyncDisposableStack()
+  let browser: Browser
+  before(async () => void (browser = await openBrowser(stack)))
+  after(() => stack.disposeAsync())
+
+  const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
+
+  it('ignore the second click of a double click that closes a dialog', async () => {
+    await using own = new AsyncDisposableStack()
+    const room = await openRoom(own, ['Alice'])
+    const { page } = await openPage(browser, `${room.origin}/#${await room.tokenOf(null)}`, desktop, own)
+    const below = await button(page, 'Resume all').elementHandle()
+    await button(page, 'Pause all…').click()
+    // Both clicks are in one task, so that no delay can separate them.
+    await button(page, 'Cancel').evaluate((cancel, resume) => {
+      const { MouseEvent } = cancel.ownerDocument.defaultView
+      cancel.dispatchEvent(new MouseEvent('click', { bubbles: true, detail: 1 }))
+      resume?.dispatchEvent(new MouseEvent('click', { bubbles: true, detail: 2 }))
+    }, below)
+    await page.waitForSelector('dialog', { state: 'detached' })
+    assert.equal(await page.textContent('.outcomes'), '')
+    await button(page, 'Resume all').click()
+    await page.waitForSelector('.outcomes >> text=is done')
+  })
+
+  it('show the time of their outcome', async () => {
+    await using own = new AsyncDisposableStack()
+    const room = await openRoom(own, ['Alice'])
+    const { page } = await openPage(browser, `${room.origin}/#${await room.tokenOf(null)}`, desktop, own)
+    await page.clock.setFixedTime(new Date(2030, 0, 1, 10, 20, 30))
+    await button(page, 'Resume all').click()
+    await page.waitForSelector('.outcomes >> text=is done')
+    assert.match(await page.innerText('.outcomes'), /^At 10:20:30.*: The resume of all copies is done/)
   })
 })
