@@ -62,9 +62,14 @@ export function EntityPanel(props: PanelProps & { readonly entity: ShowEntity })
       )}
       {isMachine(entity) && <Facts entity={entity} />}
       <EntityActions {...props} />
-      {isMachine(entity) && obstacle === '' && hasConsole(entity) && (
+      {isMachine(entity) && (
         // An open session would keep a failed machine from starting again.
-        <MachineLog violin={show.id} entity={name} follow={state !== 'failed'} />
+        <MachineLog
+          violin={show.id}
+          entity={name}
+          follow={state !== 'failed'}
+          isShown={obstacle === '' && hasConsole(entity)}
+        />
       )}
       {entity.nics.map((nic) => (
         <NicSummary key={nic.name} {...props} end={{ entity: name, nic }} />

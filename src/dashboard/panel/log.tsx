@@ -19,10 +19,23 @@ interface LogProps {
   readonly entity: string
   /** False: the log is read once. */
   readonly follow: boolean
+  /** A log opens when it is first shown. It stays open while hidden, because a new one has only the last lines. */
+  readonly isShown: boolean
 }
 
-export function MachineLog(props: LogProps): VNode {
-  const { text, error } = useLog(props)
+interface Log {
+  /** The end of the log; null: it has not arrived. */
+  readonly text: string | null
+  /** Why the text is outdated; empty: it is current. */
+  readonly error: string
+}
+
+export function MachineLog(props: LogProps): VNode | null {
+  const log = useLog(props)
+  return props.isShown ? <LogText entity={props.entity} {...log} /> : null
+}
+
+function LogText({ entity, text, error }: Log & { readonly entity: string }): VNode {
   const box = useRef<HTMLPreElement>(null)
   const isAtEnd = useRef(true)
   useLayoutEffect(() => {
@@ -38,7 +51,7 @@ export function MachineLog(props: LogProps): VNode {
           <CodeSpans text={error} />
         </p>
       )}
-      <pre ref={box} class="log" tabIndex={0} aria-label={`Log of ${props.entity}`} onScroll={onScroll}>
+      <pre ref={box} class="log" tabIndex={0} aria-label={`Log of ${entity}`} onScroll={onScroll}>
         {text === '' ? (
           <span class="dim">Nothing printed yet</span>
         ) : (
@@ -49,11 +62,13 @@ export function MachineLog(props: LogProps): VNode {
   )
 }
 
-/** Returns the end of the log, which is null until it has arrived, and why it is outdated. */
-function useLog({ violin, entity, follow }: LogProps): { text: string | null; error: string } {
+function useLog({ violin, entity, follow, isShown }: LogProps): Log {
+  const wasShown = useRef(false)
+  wasShown.current ||= isShown
   const [text, setText] = useState<string | null>(null)
   const [error, setError] = useState('')
   useEffect(() => {
+    if (!wasShown.current) return
     const closed = new AbortController()
     const { signal } = closed
     let socket: WebSocket
@@ -73,6 +88,6 @@ function useLog({ violin, entity, follow }: LogProps): { text: string | null; er
       closed.abort()
       socket.close()
     }
-  }, [violin, entity, follow])
+  }, [violin, entity, follow, wasShown.current])
   return { text, error }
 }

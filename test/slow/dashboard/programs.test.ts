@@ -1,5 +1,6 @@
 /** The program and the log of a machine in the dashboard. */
 import assert from 'node:assert/strict'
+import { PassThrough } from 'node:stream'
 import { after, test } from 'node:test'
 import type { Page } from 'playwright-core'
 import type { Show } from '#api/results.ts'
@@ -118,6 +119,23 @@ test('the page opens no log in a VIOLIN of another owner', async () => {
   assert.equal(await page.locator('.log').count(), 0)
 })
 
+test('the log keeps its lines while the machine is unreachable', async () => {
+  const daemon = scriptedDaemon([ring])
+  const lines = new PassThrough({ objectMode: true })
+  const print = (text: string): boolean => lines.write({ lines: [{ at: '', machine: 'r1', text }] })
+  daemon.logs = () => lines
+  const page = await openPanel((await openDashboard(daemon, stack)).address, 'r1')
+  print('first')
+  await page.waitForSelector('.log >> text=first')
+  daemon.change({ ...ring, entities: ring.entities.map((one) => ({ ...one, state: 'unreachable' })) })
+  await page.waitForSelector('.panel .state >> text=Unreachable')
+  daemon.change(ring)
+  await page.waitForSelector('.panel .state >> text=Running')
+  assert.equal(await page.textContent('.log'), 'first\n')
+  print('second')
+  await page.waitForSelector('.log >> text=first second')
+})
+
 test('the log of a virtual machine is live text, and continues after a restart', async () => {
   const topology = `name: app
 lans: { lan: { subnet: 10.0.0.0/24 } }
@@ -140,4 +158,6 @@ hosts:
 
   await home.violin('restart', 'app/a', '--yes')
   await second.waitForSelector('.log >> text=started')
+  // A reopened log would have only the last 200 lines.
+  assert.match((await second.textContent('.log')) ?? '', /^49000$/m)
 })
