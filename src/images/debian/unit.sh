@@ -8,11 +8,12 @@ start_timeout_seconds=90
 
 # Replaces an alias, such as `bind9`, by the name of its unit, and reads the settings. Fails if no unit runs this service.
 read_unit() {
-  local file instance=${unit#*@}
+  local file template instance=${unit#*@}
   file=$(grep -lsx "Alias=$unit.service" /usr/lib/systemd/system/*.service | head -n 1)
   [ -z "$file" ] || unit=$(basename "$file" .service)
+  case $unit in *@*) template=${unit%@*}@ ;; *) template=$unit ;; esac
   for file in "/etc/systemd/system/$unit.service" "/usr/lib/systemd/system/$unit.service" \
-    "/etc/systemd/system/${unit%@*}@.service" "/usr/lib/systemd/system/${unit%@*}@.service"; do
+    "/etc/systemd/system/$template.service" "/usr/lib/systemd/system/$template.service"; do
     [ ! -f "$file" ] || break
   done
   [ -f "$file" ] || return
