@@ -28,7 +28,8 @@ test('users exclude no host of a container, and one that stays without them gets
 
 test('a machine with a built image gets users if that excludes none of its hosts', () => {
   const hosts = [{ ...host('A'), hasSubordinateIds: true }, host('B')]
-  const [driver, on] = ['netns', hosts[0]?.name ?? ''] as const
+  const driver = 'netns'
+  const on = hosts[0]?.name ?? ''
   const written = topology(
     [lan('l', '10.0.0.0/24')],
     [
