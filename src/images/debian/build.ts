@@ -2,7 +2,7 @@
  * Builds images from Debian packages. Packages are unpacked, not installed: none of their scripts runs.
  */
 import { existsSync, lstatSync } from 'node:fs'
-import { copyFile, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises'
+import { copyFile, mkdir, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { busyboxPath } from '#process/guest-system.ts'
 import type { ImageHash } from '#core/spec/image.ts'
@@ -12,7 +12,7 @@ import type { Reporter } from './archive/archive.ts'
 import { imageSuites } from './archive/suites.ts'
 import { prepareInitScripts } from './init-scripts.ts'
 import { addIptables } from './iptables.ts'
-import { toolsFolder } from '../layout.ts'
+import { ownFolder, toolsFolder } from '../layout.ts'
 import { unpackPackages } from './packages.ts'
 import { prepareServices } from './services.ts'
 import type { ImageStore } from '../store.ts'
@@ -52,10 +52,13 @@ const replacedPaths: readonly string[] = [
   'etc/motd',
   'var/run',
   'var/lock',
-  // These need the boot time, which User-Mode Linux does not provide; busybox has its own versions.
-  'usr/bin/ps',
-  'usr/bin/top'
+  // Busybox has its own versions. `top` needs the boot time, which User-Mode Linux does not provide, and `su` a configured PAM.
+  'usr/bin/top',
+  'usr/bin/su'
 ]
+
+/** Every Debian has these, so added packages do not list them as dependencies. Their scripts use options that busybox lacks. */
+const essentialTools: readonly string[] = ['coreutils', 'findutils', 'grep', 'sed', 'util-linux']
 
 /** Folders that every image has. */
 const usualFolders: readonly string[] = [
@@ -103,7 +106,8 @@ export async function buildDebian(
   const staging = await store.staging()
   try {
     const root = join(staging, 'root')
-    const needs = await unpackPackages(imageSuites(), packages, root, reporter, requested)
+    const all = requested.length === 0 ? packages : [...packages, ...essentialTools]
+    const needs = await unpackPackages(imageSuites(), all, root, reporter, requested)
     reporter.report('creating the image')
     await configure(root, requested.length === 0 ? [...replacedPaths, ...unusedPaths] : replacedPaths)
     await writeAccounts(root, needs)
@@ -150,6 +154,9 @@ async function configure(root: string, removedPaths: readonly string[]): Promise
     // A package that the user added, such as bind9-dnsutils, can contain the program itself.
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) await symlink(target, path)
   }
+  // Most formats of this `ps` need the boot time, too. Only init scripts get it, for options that busybox lacks (init-hook.sh).
+  await mkdir(join(root, ownFolder), { recursive: true })
+  await rename(join(root, 'usr/bin/ps'), join(root, ownFolder, 'ps'))
   await prepareServices(root)
   await addIptables(root)
   await addBusybox(root)

@@ -14,4 +14,5 @@ if [ -e "/etc/init.d/${violin_script##*/}" ]; then
       ;;
   esac
   . /usr/lib/violin/before-service
+  ps() { /usr/lib/violin/ps "$@"; }
 fi

@@ -40,6 +40,9 @@ export async function prepareServices(root: string): Promise<void> {
   }
   if (existsSync(join(root, 'usr/sbin/bird')))
     await wrapForSetgroups(root, 'usr/sbin/bird', ['mkdir -p /run/bird'])
+  // Without this file, the init script of the server does nothing, and reports success.
+  if (existsSync(join(root, 'etc/init.d/isc-dhcp-server')))
+    await writeFile(join(root, 'etc/default/isc-dhcp-server'), 'INTERFACESv4=""\nINTERFACESv6=""\n')
   for (const [path, lines] of Object.entries(addedSettings))
     if (existsSync(join(root, path))) await appendFile(join(root, path), `\n${lines.join('\n')}\n`)
 }

@@ -4,12 +4,22 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { ImageStore } from '#images/store.ts'
 import { giveRouterImage } from '../../images/router-image.ts'
-import { apply, exec, inside, meshOf, remove } from '../../support/world.ts'
+import { apply, exec, inside, meshOf, remove, until } from '../../support/world.ts'
 
 const mesh = await meshOf('p1')
 after(() => mesh[Symbol.asyncDispose]())
 const home = mesh.host('p1')
-const packages = ['lighttpd', 'redis-server', 'mosquitto', 'bird2', 'nginx-light', 'openssh-server']
+const packages = [
+  'lighttpd',
+  'redis-server',
+  'mosquitto',
+  'bird2',
+  'nginx-light',
+  'openssh-server',
+  'unbound',
+  'dns-root-data',
+  'isc-dhcp-server'
+]
 const hash = await giveRouterImage(home.folder, packages)
 await new ImageStore(join(home.folder, 'images')).name('course', hash)
 
@@ -22,6 +32,7 @@ const services = [
   { name: 'bird', program: 'bird', account: 'bird', probe: 'birdc show status' },
   { name: 'nginx', program: 'nginx', account: 'www-data', probe: 'curl -s localhost' },
   { name: 'lighttpd', program: 'lighttpd', account: 'www-data', probe: 'curl -s localhost' },
+  { name: 'unbound', program: 'unbound', account: 'unbound', probe: 'nc.openbsd -z localhost 53' },
   { name: 'ssh', program: 'sshd', account: 'root', probe: 'nc.openbsd -z localhost 22' }
 ]
 
@@ -55,6 +66,14 @@ for (const [kind, settings] of Object.entries(machines))
         assert.equal(await sh(script), 'active\ninactive\nended')
       })
 
+    await t.test('a service without a unit runs by its init script', async () => {
+      const script = `echo 'subnet 10.0.0.0 netmask 255.255.255.0 {}' >/etc/dhcp/dhcpd.conf
+        sed -i 's/v4=""/v4=eth0/' /etc/default/isc-dhcp-server
+        systemctl start isc-dhcp-server >&2; systemctl is-active isc-dhcp-server
+        /etc/init.d/isc-dhcp-server stop >&2; systemctl is-active isc-dhcp-server || pidof dhcpd || echo ended`
+      assert.equal(await sh(script), 'active\ninactive\nended')
+    })
+
     await t.test('accounts have their own ids where the machine has users', async () => {
       assert.equal(await sh('id -u www-data'), hasUsers ? '33' : '0')
     })
@@ -73,4 +92,24 @@ for (const [kind, settings] of Object.entries(machines))
         cat /run/own/said; systemctl stop own@first; ! pgrep -f 'sleep 100[0]$'`
       assert.equal(await sh(script), 'two words first')
     })
+  })
+
+for (const driver of ['netns', 'uml'])
+  test(`routers with a built image find their routes by OSPF: ${driver}`, async (t) => {
+    t.after(() => remove(home, 'lab'))
+    await apply(
+      home,
+      `name: lab
+defaults: { driver: ${driver} }
+lans: { left: { subnet: 10.0.1.0/24 }, middle: { subnet: 10.0.2.0/24 }, right: { subnet: 10.0.3.0/24 } }
+hosts: { a: { lan: left }, b: { lan: right } }
+routers:
+  r1: { nics: [{ lan: left }, { lan: middle }], image: course, routing: ospf }
+  r2: { nics: [{ lan: middle }, { lan: right }], image: course, routing: ospf }`
+    )
+    await until(
+      'a reply',
+      () => exec(home, 'lab/a', 'ping', '-c', '1', '-W', '1', 'b'),
+      ({ status }) => status === 0
+    )
   })

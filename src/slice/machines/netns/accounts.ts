@@ -33,7 +33,7 @@ export function accountsScript(
   const withUsers = {
     tiny: [...usualModes, ...tinyAccounts],
     host: [...usualModes, ...hostAccounts],
-    debian: [serviceAccountsScript],
+    debian: [serviceAccountsScript()],
     container: [],
     copy: []
   }

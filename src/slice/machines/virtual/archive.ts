@@ -67,8 +67,10 @@ export interface ArchiveInput {
 const mountPoints = ['proc', 'sys', 'dev']
 const diskCheckSeconds = 10
 
+/** Accounts of the daemons that VIOLIN itself starts. In a virtual machine, it runs them as root. */
+const routerAccounts = ['frr', 'frrvty', 'dnsmasq', 'radvd']
 /** Images without that script have no folders for other users, so their services keep the id of root. */
-const accountsScript = `[ -e ${beforeServicePath} ] || exit 0\n${serviceAccountsScript}\n`
+const accountsScript = `[ -e ${beforeServicePath} ] || exit 0\n${serviceAccountsScript(routerAccounts)}\n`
 
 /** Returns whether the machine has an image that the user has built. The services of built-in images all run as root. */
 function hasAddedServices({ entity, program, hasOwnSystem }: ArchiveInput): boolean {
