@@ -2,10 +2,10 @@
  * Measures the processor time of short commands and their children, as a multiple of that of an empty Node program. Also
  * compares the library's `exec` with Mininet.
  */
-import { cpSync, symlinkSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { apply, meshOf, succeeded } from '../support/world.ts'
 import { measureLibraryExec } from './commands/library-exec.ts'
+import { clone, installIn } from './installed.ts'
 import { printReport, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'
 
@@ -16,7 +16,6 @@ const options = readOptions({
   options: { json, rounds: numberOption('runs of each command', 11) }
 })
 const goals = { '--version': 2, '--help': 2, 'exec net/a true': 2.5, status: 3 }
-const clone = resolve(import.meta.dirname, '../..')
 
 await using lab = await meshOf('h1')
 const host = lab.host('h1')
@@ -25,11 +24,7 @@ await apply(
   'name: net\ndriver: netns\nlans: { lan: { subnet: 10.0.0.0/24 } }\nhosts: { a: { lan: lan } }'
 )
 
-// As in the packages, the launcher finds no sources to compare with the bundle.
-const installed = join(host.folder, '../installed')
-for (const name of ['bin', 'scripts', 'dist', 'package.json'])
-  cpSync(join(clone, name), join(installed, name), { recursive: true })
-for (const name of ['node_modules', 'guest-system']) symlinkSync(join(clone, name), join(installed, name))
+const installed = installIn(join(host.folder, '../installed'))
 
 async function processorMs(argv: readonly string[]): Promise<number> {
   const { stderr } = succeeded(
