@@ -89,7 +89,9 @@ export async function renameDurably(from: string, to: string): Promise<void> {
 
 /** Removes a file if it exists. */
 export async function removeFile(path: string): Promise<void> {
-  if ((await rm(path).catch(nullOn('ENOENT'))) !== null) await syncPath(dirname(path))
+  if ((await rm(path).catch(nullOn('ENOENT'))) === null) return
+  // Another task can remove the folder as soon as it is empty.
+  await syncPath(dirname(path)).catch(nullOn('ENOENT'))
 }
 
 /**

@@ -6,6 +6,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  rmdirSync,
   statSync,
   symlinkSync,
   writeFileSync
@@ -13,7 +14,8 @@ import {
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { replaceFile } from '#process/durable.ts'
+import { setImmediate } from 'node:timers/promises'
+import { removeFile, replaceFile } from '#process/durable.ts'
 import { run } from '#process/spawn.ts'
 import { needs, program } from '../support/abilities.ts'
 import { scratchFolder } from '../support/scratch-folder.ts'
@@ -87,4 +89,16 @@ test("a user can write another's writable file, also in another's folder", asRoo
   for (const path of [join(folder, 'file'), join(folder, 'open/file')])
     assert.deepEqual([readFileSync(path, 'utf8'), statSync(path).uid], ['longer', 0])
   assert.deepEqual(readdirSync(join(folder, 'open')), ['file'])
+})
+
+test('a file is removed although its folder vanishes before the sync', async (t) => {
+  const folder = join(scratchFolder(t), 'folder')
+  for (let round = 0; round < 20; round++) {
+    mkdirSync(folder)
+    writeFileSync(join(folder, 'file'), '')
+    const removal = removeFile(join(folder, 'file'))
+    while (readdirSync(folder).length > 0) await setImmediate()
+    rmdirSync(folder)
+    await assert.doesNotReject(removal)
+  }
 })
