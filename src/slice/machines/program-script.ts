@@ -18,8 +18,8 @@ import { nameServerFile } from './name-server.ts'
 export const faultMs = 10_000
 /** Longest pause before a restart. */
 const maxPauseSeconds = 30
-/** A program that ends within this time after its start has failed. */
-const earlyEndMs = 300
+/** The start of a machine waits until its program has ended or is idle, but at most for this time. */
+const startLimitMs = 300
 
 export const pidPath: string = watcherPath('program', 'pid')
 /** Exists while the program is to stay paused. */
@@ -63,7 +63,7 @@ export function programScript(entity: SpecEntity, program: ImageProgram): string
     violin_signalled_file: '/run/violin/program.signalled',
     violin_stop_polls: faultMs / pollMs,
     violin_grace_polls: Math.ceil(stopGraceMs(entity) / pollMs),
-    violin_early_end_us: earlyEndMs * 1_000
+    violin_start_limit_cs: startLimitMs / 10
   })
   const lines = [
     `#!${tools}/sh`,

@@ -5,7 +5,7 @@
 # shellcheck shell=dash
 : "${violin_tools:?}" "${violin_folder?}" "${violin_start?}" "${violin_stop_signal:?}" "${violin_output:?}"
 : "${violin_pid_file:?}" "${violin_state_file:?}" "${violin_phase_file:?}" "${violin_paused_file:?}" "${violin_killed_file:?}"
-: "${violin_stop_polls:?}" "${violin_grace_polls:?}" "${violin_poll_us:?}" "${violin_early_end_us:?}"
+: "${violin_stop_polls:?}" "${violin_grace_polls:?}" "${violin_poll_us:?}" "${violin_start_limit_cs:?}"
 : "${violin_holder:?}" "${violin_holders_file:?}" "${violin_signalled_file:?}"
 
 run_program() { "$violin_tools/setsid" "$violin_tools/start-stop-daemon" -S -m -p "$violin_pid_file" -x "$0" -- launch; }
@@ -200,6 +200,9 @@ case $1 in
     end_holders
     ! has_stop_signals || signal_all CONT
     tries=0
+    # Most programs end at once.
+    while is_alive && [ $((tries += 1)) -le 20 ]; do "$violin_tools/usleep" 3000; done
+    tries=0
     while is_alive && [ $((tries += 1)) -le "$violin_grace_polls" ]; do
       "$violin_tools/usleep" "$violin_poll_us"
     done
@@ -213,6 +216,33 @@ has_ended() {
   read -r _ status _ <"$violin_state_file" && [ "$status" != - ]
 }
 
+# Succeeds if all threads of the machine but this shell wait for something other than a processor or a disk.
+is_idle() {
+  for path in /proc/[0-9]*/task/*/stat; do
+    read -r line <"$path" || return
+    case ${line##*') '} in [RD]*) [ "${line%% *}" = $$ ] || return ;; esac
+  done 2>/dev/null
+}
+
+read_centiseconds() {
+  IFS='. ' read -r seconds fraction _ </proc/uptime
+  # A leading zero would make the fraction octal.
+  now_cs=$((seconds * 100 + 1$fraction - 100))
+}
+
+# A program that cannot start works until it ends, whereas a server soon waits for requests. Three looks in a row rule out that
+# one process has only woken another.
+wait_until_settled() {
+  read_centiseconds
+  end_cs=$((now_cs + violin_start_limit_cs))
+  idle_looks=0
+  while [ $idle_looks -lt 3 ] && [ "$now_cs" -lt $end_cs ]; do
+    "$violin_tools/usleep" 7000
+    if is_idle; then idle_looks=$((idle_looks + 1)); else idle_looks=0; fi
+    read_centiseconds
+  done
+}
+
 umask 022
 "$violin_tools/mkdir" -p "$violin_folder" /run/violin
 # As in Docker, every user can listen on every port.
@@ -221,5 +251,5 @@ prepare
 clear_state
 ! has_fault || "$violin_tools/rm" -f "$violin_paused_file" "$violin_killed_file" "$violin_holders_file" "$violin_signalled_file"
 "$violin_tools/start-stop-daemon" -S -b -p "$violin_pid_file" -x "$0" -- watch || exit
-until read -r id <"$violin_pid_file" || has_ended; do "$violin_tools/usleep" 10000; done
-"$violin_tools/usleep" "$violin_early_end_us"
+until read -r id <"$violin_pid_file" || has_ended; do "$violin_tools/usleep" 3000; done
+wait_until_settled
