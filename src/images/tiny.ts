@@ -24,7 +24,7 @@ import {
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
-import { ViolinError } from '#core/base/errors.ts'
+import { ignoring, ViolinError } from '#core/base/errors.ts'
 import { pcFiles, systemFiles } from '#process/guest-system.ts'
 import { tinyNames } from './layout.ts'
 import { findGuestSystem, type GuestSystem, systemRemedy } from './system.ts'
@@ -88,6 +88,9 @@ export async function buildTiny(folder: string, system: GuestSystem = findGuestS
   return image
 }
 
+/** Folder beside the image with the links that no slice uses. */
+const spareName = 'spare'
+
 /**
  * Links the files of the image in `folder` into `target`, which must be on the same file system. Returns `target`; null: the
  * image was never built.
@@ -95,8 +98,20 @@ export async function buildTiny(folder: string, system: GuestSystem = findGuestS
 export function linkTiny(folder: string, target: string): string | null {
   const current = join(folder, tinyNames.current)
   if (!existsSync(current)) return null
-  linkFolder(current, join(target, tinyNames.current))
+  const spare = join(folder, spareName)
+  const versionIn = (parent: string): bigint | undefined =>
+    statSync(join(parent, tinyNames.current, tinyNames.version), { bigint: true, throwIfNoEntry: false })?.ino
+  if (existsSync(spare) && versionIn(spare) === versionIn(folder)) renameSync(spare, target)
+  else {
+    rmSync(spare, { recursive: true, force: true })
+    linkFolder(current, join(target, tinyNames.current))
+  }
   return target
+}
+
+/** Keeps the links of an ended slice for the next one, because the kernel's modules have hundreds of folders. */
+export function keepTinyLinks(folder: string, target: string): void {
+  ignoring(['ENOENT', 'ENOTEMPTY', 'ENOSPC', 'EDQUOT'], () => renameSync(target, join(folder, spareName)))
 }
 
 /** Adds the kernel for QEMU to links that {@link linkTiny} made before the image had it. */

@@ -80,6 +80,8 @@ export class Slice {
   #spec: SliceSpec | null = null
   #stopping: Promise<void> | null = null
   #hasDaemon = false
+  /** False while the forwarder loads its code. It has nothing to report then, and machines can already boot. */
+  #hasForwarder = false
   #peersUpdate: NodeJS.Immediate | undefined
 
   /** Starts serving the control socket. */
@@ -108,6 +110,7 @@ export class Slice {
       log: parts.log
     })
     this.#forwarder = this.#startForwarder()
+    void this.#forwarder.status().then(() => (this.#hasForwarder = true))
     this.#entities = this.#makeEntities()
     this.#captures = new Captures({
       source: this.#forwarder,
@@ -439,7 +442,7 @@ export class Slice {
 
   async #status(): Promise<SliceStatus> {
     // Wait first: the answer must not undo an event that is sent meanwhile.
-    const worker = await this.#forwarder.status()
+    const worker = this.#hasForwarder ? await this.#forwarder.status() : null
     const switches = (this.#spec?.lans ?? []).flatMap((lan) => {
       const report = this.#forwarder.lanReport(this.#lanKey(lan.name))
       return report === null ? [] : [this.#switchStatus(report)]

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import {
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -16,7 +17,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 import { type GuestSystem, type KernelFiles, kernelFilesIn } from '#images/system.ts'
-import { buildTiny, linkQemuKernel, linkTiny } from '#images/tiny.ts'
+import { buildTiny, keepTinyLinks, linkQemuKernel, linkTiny } from '#images/tiny.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { fileNeeds } from '../support/abilities.ts'
 import { scratchFolder } from '../support/scratch-folder.ts'
@@ -86,6 +87,25 @@ test('follows an upgrade, while slices keep their files', async (t) => {
   )
   assert.deepEqual(texts, ['new', 'old'])
   assert.equal(statSync(join(slice, 'current/linux.uml')).mode & 0o777, 0o755)
+})
+
+test('gives the links of an ended slice to the next one, unless the image has changed', async (t) => {
+  const folder = scratchFolder(t)
+  const tiny = join(folder, 'tiny')
+  const slice = join(folder, 'slice')
+  const system = fakeSystem(join(folder, 'system'))
+  await buildTiny(tiny, system)
+  linkTiny(tiny, slice)
+  writeFileSync(join(slice, 'mark'), '')
+  keepTinyLinks(tiny, slice)
+  linkTiny(tiny, slice)
+  assert.ok(existsSync(join(slice, 'mark')))
+  keepTinyLinks(tiny, slice)
+  writeFileSync(join(folder, 'new'), 'newer')
+  renameSync(join(folder, 'new'), system.kernel.kernel)
+  await buildTiny(tiny, system)
+  linkTiny(tiny, slice)
+  assert.equal(readFileSync(join(slice, 'current/linux.uml'), 'utf8'), 'newer')
 })
 
 test('gives a running slice the kernel for QEMU that came later, and keeps its other files', async (t) => {

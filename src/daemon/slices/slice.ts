@@ -13,7 +13,7 @@ import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contr
 import type { SliceEvent, SliceStatus, KeyShare } from '#slice/status.ts'
 import { openSession, SliceConnection, type SliceMessage } from './connection.ts'
 import { openKeptFolder } from './kept-folder.ts'
-import { linkQemuKernel } from '#images/tiny.ts'
+import { keepTinyLinks, linkQemuKernel } from '#images/tiny.ts'
 import { isAlive, kill, killProcess, type ProcessId, waitForExit } from '#process/process-id.ts'
 import {
   contentsFolder,
@@ -283,8 +283,10 @@ export class Slice {
     this.#isEnding = true
     // A slice that no longer answers is killed below.
     await this.#connection?.call('stop', { savesRoots }).catch(() => undefined)
-    await waitForExit([this.#process], stopTimeoutMs)
+    const hasEnded = await waitForExit([this.#process], stopTimeoutMs)
     this.close()
+    if (hasEnded && !this.isUnjailed)
+      keepTinyLinks(join(this.#options.images, 'tiny'), join(pathsOf(this.#options).home, 'tiny'))
     await Slice.removeLeftovers(this.#options)
   }
 

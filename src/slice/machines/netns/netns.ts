@@ -313,7 +313,7 @@ class NetnsMachine extends BaseMachine implements Machine {
     await this.#names?.install(jail)
     await this.#writeFiles(jail)
     const folder = startFolder(entity, this.#program)
-    if (folder !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', folder])
+    if (folder !== null && folder !== '/') await runInside(jail, [`${jail.tools}/mkdir`, '-p', folder])
     await writeFile(jail, launcherFile(entity))
     const program = watchedProgram(entity, this.#program)
     if (program !== null) await writeFile(jail, threadHolderFile(entity))

@@ -1,6 +1,6 @@
 /** Describes the root file system of a `netns` machine: a tmpfs with busybox, or the overlay of an image (image-root.ts). */
-import { existsSync } from 'node:fs'
-import { mkdir, rename, rm, symlink } from 'node:fs/promises'
+import { existsSync, symlinkSync } from 'node:fs'
+import { mkdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { withVariables } from '#core/base/shell.ts'
 import type { CopyContent } from '#core/files/copies.ts'
@@ -63,7 +63,7 @@ export async function makeTools(folder: string, usr?: 'host'): Promise<string> {
   const staging = `${target}.new`
   await rm(staging, { recursive: true, force: true })
   await mkdir(staging, { recursive: true, mode: 0o755 })
-  for (const name of [...commands, 'busybox']) await symlink(busyboxAt(usr), join(staging, name))
+  for (const name of [...commands, 'busybox']) symlinkSync(busyboxAt(usr), join(staging, name))
   await rm(target, { recursive: true, force: true })
   await rename(staging, target)
   return target
