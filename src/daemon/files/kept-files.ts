@@ -89,6 +89,8 @@ export class KeptFiles {
   readonly #attempts = new Map<string, Attempts>()
   readonly #duplicates: KeptDuplicates
   readonly #heldRecords: HeldRecords
+  /** Ends the pauses of the removals that wait for a machine. */
+  #sliceEnded = new AbortController()
   readonly #removals = new Map<string, Promise<void>>()
   /** The last machine that a record named for each set of files. */
   readonly #machines = new Map<string, SpecEntity>()
@@ -177,7 +179,10 @@ export class KeptFiles {
         : this.#keptOf(id) !== undefined
     const awaited = this.#parts.store.all().filter((id) => this.#isStored(id) && isAwaited(id))
     this.#heldRecords.update(new Set(awaited.map((id) => id.violin)))
-    if (violin !== undefined) await this.settled(violin)
+    if (violin === undefined) return
+    this.#sliceEnded.abort()
+    this.#sliceEnded = new AbortController()
+    await this.settled(violin)
   }
 
   /** Resolves when the running removals of a VIOLIN have ended. */
@@ -366,7 +371,8 @@ export class KeptFiles {
     const violin = records.view.violins.get(id.violin)
     const isNamed = (): boolean => this.#keptOf(id) !== undefined
     try {
-      while (!(await isUnused(id)) && !isNamed()) await sleep(unusedCheckMs, undefined, { ref: false })
+      while (!(await isUnused(id)) && !isNamed())
+        await sleep(unusedCheckMs, undefined, { ref: false, signal: this.#sliceEnded.signal }).catch(() => undefined)
       await store.inTurn(id, async () => {
         if (isNamed()) return
         const heir = this.#heirOf(id)

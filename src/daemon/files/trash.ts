@@ -362,10 +362,13 @@ export class Trash {
   }
 
   async #erase(id: string): Promise<void> {
+    const item = this.#items.get(id)
+    // No mirror follows the root of a service.
+    const isRoot = item?.kind === 'kept' && item.isScratch === true
     this.#items.delete(id)
     await removeFile(join(this.folder, id, itemName))
     // The removal of the whole folder reports a failure. A file needs no jail, which would be slow for hundreds of items.
-    if (this.#statOf(id)?.isDirectory() === true)
+    if (!isRoot && this.#statOf(id)?.isDirectory() === true)
       await removeContent(this.#entryOf(id)).catch(() => undefined)
     await discardGuestFiles(join(this.folder, id))
   }

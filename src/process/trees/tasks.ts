@@ -1,6 +1,6 @@
 /** Measures and removes an entry of a folder with the rights of this process. Both throw unless they reach all files. */
-import { lstatSync } from 'node:fs'
-import { rmdir, unlink } from 'node:fs/promises'
+import { lstatSync, rmdirSync, unlinkSync } from 'node:fs'
+import { unlink } from 'node:fs/promises'
 import { codeOf, ignoring } from '#core/base/errors.ts'
 import { TreeFolder, walkTree } from './tree.ts'
 
@@ -12,6 +12,9 @@ const maxLinkedFiles = 200_000
 const blockBytes = 512
 /** The kernel takes the times of files from a clock that lags by up to a tick, at least 100 Hz. */
 const clockLagMs = 20
+
+/** A larger file is removed in another thread, because freeing its blocks takes time. For others, the switch would take longer. */
+const maxSyncBytes = 2 ** 20
 
 export interface Measurement {
   readonly bytes: number
@@ -62,11 +65,9 @@ export async function removeTree(folder: string, name: string): Promise<void> {
   using root = ignoring(['ENOENT'], () => TreeFolder.root(folder))
   if (root === null) return
   const visitor = {
-    // An empty folder needs no permission to enter it.
-    enter: async (path: Buffer) =>
-      (await remains(unlink(path), 'EISDIR')) && remains(rmdir(path), 'ENOTEMPTY'),
+    enter: removeEntry,
     leave: async (path: Buffer) => {
-      await remains(rmdir(path), 'ENOTEMPTY')
+      await remains(() => rmdirSync(path), 'ENOTEMPTY')
     }
   }
   for (let walk = 0; walk < maxWalks; walk++) {
@@ -76,13 +77,23 @@ export async function removeTree(folder: string, name: string): Promise<void> {
   throw new Error('new files keep appearing in it')
 }
 
+/** Returns whether the entry is a folder that must be emptied first. */
+async function removeEntry(path: Buffer): Promise<boolean> {
+  const info = ignoring(['ENOENT', 'ENOTDIR'], () => lstatSync(path))
+  if (info === null) return false
+  // An empty folder needs no permission to enter it.
+  if (info.isDirectory()) return remains(() => rmdirSync(path), 'ENOTEMPTY')
+  await remains(() => (info.size > maxSyncBytes && info.nlink === 1 ? unlink(path) : unlinkSync(path)), 'EISDIR')
+  return false
+}
+
 /** Returns whether a removal failed with `code`. An entry that is gone or replaced is left to the next walk. */
-function remains(removal: Promise<void>, code: string): Promise<boolean> {
-  return removal.then(
-    () => false,
-    (error: unknown) => {
-      if (![code, 'ENOENT', 'ENOTDIR'].includes(codeOf(error))) throw error
-      return codeOf(error) === code
-    }
-  )
+async function remains(remove: () => Promise<void> | void, code: string): Promise<boolean> {
+  try {
+    await remove()
+    return false
+  } catch (error: unknown) {
+    if (![code, 'ENOENT', 'ENOTDIR'].includes(codeOf(error))) throw error
+    return codeOf(error) === code
+  }
 }
