@@ -5,6 +5,7 @@
  * Run by `npm run build`.
  */
 import { execFileSync } from 'node:child_process'
+import { hash } from 'node:crypto'
 import { globSync } from 'node:fs'
 import { chmod, cp, glob, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
@@ -21,7 +22,7 @@ const out = join(root, 'dist')
 
 /** Source of each program, by its name in dist/. */
 const programs = {
-  violin: 'src/cli/main.ts',
+  violin: 'src/cli/launch.ts',
   daemon: 'src/daemon/main.ts',
   slice: 'src/slice/main.ts',
   'port-mapper': 'src/daemon/nat/port-mapper.ts',
@@ -161,10 +162,11 @@ async function bundle(): Promise<void> {
   // Replaces one file at a time, because a daemon may start a program from this folder meanwhile.
   for (const folder of ['guest', 'man', 'types'])
     await rm(join(out, folder), { recursive: true, force: true })
-  const plugins = [...(options.plugins ?? []), evaluated(/\/src\/cli\/summary\.ts$/)]
-  const { metafile } = await build({ ...options, plugins, entryPoints, outdir: out, metafile: true })
+  const commands = await bundleCommands()
+  const define = { ...options.define, commandsDigest: JSON.stringify(commands.digest) }
+  const { metafile } = await build({ ...options, define, entryPoints, outdir: out, metafile: true })
   const page = await bundleDashboard()
-  const thirdParty = thirdPartyOf(root, [...Object.keys(metafile.inputs), ...page])
+  const thirdParty = thirdPartyOf(root, [...Object.keys(metafile.inputs), ...commands.inputs, ...page])
   await writeFile(join(out, 'third-party.json'), `${JSON.stringify(thirdParty, null, 2)}\n`)
   await cp(join(root, 'src/guest'), join(out, 'guest'), { recursive: true })
   for await (const library of glob('src/**/*.so', { cwd: root })) {
@@ -173,7 +175,7 @@ async function bundle(): Promise<void> {
     await chmod(join(out, basename(library)), 0o755)
   }
   const sizes = await Promise.all(
-    Object.keys(programs).map(async (name) => (await stat(join(out, `${name}.js`))).size)
+    [...Object.keys(programs), 'commands'].map(async (name) => (await stat(join(out, `${name}.js`))).size)
   )
   writeManual()
   await writeDeclarations(root, programs.library, join(out, 'types'))
@@ -181,6 +183,23 @@ async function bundle(): Promise<void> {
   process.stdout.write(
     `dist/: ${sizes.length} programs, ${kilobytes} KiB, in ${Math.round(performance.now() - started)} ms\n`
   )
+}
+
+/** Bundles the command line as the function that src/cli/launch.ts runs. Returns its digest, and the files that are in it. */
+async function bundleCommands(): Promise<{ digest: string; inputs: string[] }> {
+  const outfile = join(out, 'commands.js')
+  const { metafile } = await build({
+    ...options,
+    format: 'cjs',
+    banner: { js: "(function (require, $meta) { 'use strict';" },
+    footer: { js: '})' },
+    define: { ...options.define, 'import.meta': '$meta' },
+    plugins: [...(options.plugins ?? []), evaluated(/\/src\/cli\/summary\.ts$/)],
+    entryPoints: [join(root, 'src/cli/main.ts')],
+    outfile,
+    metafile: true
+  })
+  return { digest: hash('sha256', await readFile(outfile)), inputs: Object.keys(metafile.inputs) }
 }
 
 /** Makes the pages of `violin ui` and `violin class serve`; returns the files that are in them. */

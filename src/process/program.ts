@@ -2,8 +2,10 @@
  * Runs the main function of a program, and ends the process by a system call after its output is written. Node's own
  * exit can hang forever: it waits for compiler threads, which may wait for the main thread (nodejs/node#54918).
  */
+import { channel } from 'node:diagnostics_channel'
 import { flushCompileCache } from 'node:module'
 import { inspect } from 'node:util'
+import { exitChannel } from './exit-channel.ts'
 import { loadLibc } from './libc.ts'
 import { releaseMemory } from './release-memory.ts'
 import { adaptToSmallHost } from './small-host.ts'
@@ -34,6 +36,7 @@ export async function exit(status: number): Promise<never> {
   await Promise.all([process.stdout, process.stderr].map(flushed))
   // Node would write its cache of compiled code at its own exit.
   flushCompileCache()
+  channel(exitChannel).publish(status)
   const libc = loadLibc()
   const fcntl = libc.func('int fcntl(int fd, int command, int argument)')
   // Other programs share these pipes and terminals, and expect blocking mode.

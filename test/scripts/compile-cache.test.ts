@@ -8,8 +8,11 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   rmSync,
-  symlinkSync
+  statSync,
+  symlinkSync,
+  writeFileSync
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -30,6 +33,19 @@ function usesCache(home: string): boolean {
 
 test('a command keeps its compiled code in the home', needs('root'), () => {
   assert.ok(usesCache(newHome()))
+})
+
+test('a command replaces the compiled code of another release', needs('root'), () => {
+  const home = newHome()
+  usesCache(home)
+  const [path = ''] = globSync(join(home, cache, '*/violin-other'))
+  const digest = readFileSync(path).subarray(0, 64)
+  writeFileSync(path, Buffer.concat([Buffer.alloc(64, '0'), readFileSync(path).subarray(64)]))
+  usesCache(home)
+  assert.deepEqual(readFileSync(path).subarray(0, 64), digest)
+  const { ino } = statSync(path)
+  usesCache(home)
+  assert.equal(statSync(path).ino, ino, 'a current cache stays')
 })
 
 test('a command works with a missing or read-only home, and creates none', () => {

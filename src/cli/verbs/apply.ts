@@ -63,7 +63,7 @@ const applyFlags = {
 /** The steps by which `up` differs from `apply`. */
 interface ExtraSteps {
   setUp(context: Context): Promise<void>
-  printSummary(context: Context, violin: string): Promise<void>
+  printSummary(context: Context, topology: Topology): Promise<void>
 }
 
 export const apply: Command = applyCommand({
@@ -78,14 +78,14 @@ export function applyCommand(docs: CommandDocs, extra?: ExtraSteps): Command {
     flags: applyFlags,
     positional: sourceArguments,
     async func(flags, ...words) {
-      const violin = await applyFile(this, flags, words, extra && (() => extra.setUp(this)))
-      if (flags.json !== true) await extra?.printSummary(this, violin)
+      const topology = await applyFile(this, flags, words, extra && (() => extra.setUp(this)))
+      if (flags.json !== true) await extra?.printSummary(this, topology)
     }
   })
 }
 
 /**
- * Applies a file, and returns the name of its VIOLIN. With `setUp`, calls that once before it needs the daemon, builds
+ * Applies a file, and returns its topology. With `setUp`, calls that once before it needs the daemon, builds
  * missing images, and shortens long output. A mistake in the file is reported first. Throws ViolinError.
  */
 async function applyFile(
@@ -104,7 +104,7 @@ async function applyFile(
   }: FlagsOf<typeof applyFlags>,
   words: readonly string[],
   setUp?: () => Promise<void>
-): Promise<string> {
+): Promise<Topology> {
   const { file, services } = splitSource(words)
   let settingUp: Promise<void> | undefined
   const asking = { dir: context.dir, source: file, yes, json }
@@ -142,7 +142,7 @@ async function applyFile(
     json,
     `applying ${topology.name}`
   )
-  return topology.name
+  return topology
 }
 
 /** Adds a warning to a plan that adds entities in the kernel of their hosts. */

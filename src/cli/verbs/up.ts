@@ -17,8 +17,8 @@ export const up: Command = applyCommand(
   },
   {
     setUp: (context) => ensureHost(context, { anyPort: true }),
-    async printSummary({ service, dir }, name) {
-      const hasNames = !(await service.topology({ name })).entities.some(hasOwnHostsFile)
+    async printSummary({ service, dir }, { name, entities }) {
+      const hasNames = !entities.some(hasOwnHostsFile)
       print(summary(await service.show({ name }), typedCommand(dir), hasNames))
     }
   }
