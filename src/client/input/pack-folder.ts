@@ -1,16 +1,26 @@
 /** Reads a folder of `shared:` with its links, and packs it. */
-import { closeSync, constants, fstatSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs'
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  type Stats,
+  statSync
+} from 'node:fs'
 import { join, relative } from 'node:path'
-import type { TarHeader } from '#archive/write-tar.ts'
+import { tarEnd, tarHeader, type TarHeader, tarPadding } from '#archive/write-tar.ts'
 import { ignoring, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { excludedBy, type FolderEntry, linkedPath } from '#core/files/folder-entries.ts'
-import type { FolderArchive } from '#core/spec/spec.ts'
+import type { FolderArchive, StoredContent } from '#core/spec/spec.ts'
 import { maxArchiveBytes, maxArchiveEntries } from '#core/spec/stored-files.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
 import { excludeRemedy } from '#topology/local-files.ts'
 import { isBelow, modeOf, openInside } from '../base/user-file.ts'
 import { ArchiveWriter, chunksOf } from './archive-writer.ts'
+import { FolderStamp, KnownArchive } from './known-archives.ts'
 
 export interface PackedFolder {
   readonly archive: FolderArchive
@@ -18,28 +28,89 @@ export interface PackedFolder {
   readonly entries: readonly (TarHeader & { readonly at: number })[]
 }
 
+/** The folder `root` without `.git` and the patterns of `exclude`. `beside` is the topology's folder. */
+interface Selection {
+  readonly root: string
+  readonly beside: string
+  readonly exclude: readonly string[]
+}
+
+/** Gets an entry, and a file while it is open. */
+type Visit = (header: TarHeader, file?: { readonly descriptor: number; readonly info: Stats }) => void
+
 /**
- * Packs the entries below `root`, without `.git`; null: it is no folder. `beside` is the topology's folder. Throws
- * ViolinError.
+ * Packs the entries below `root`; null: it is no folder. With the folder of a host, it reads a large folder only if that has
+ * changed, or if the host asks for the archive. Throws ViolinError.
  */
-export function packFolder(root: string, beside: string, exclude: readonly string[]): PackedFolder | null {
+export function packFolder(
+  root: string,
+  beside: string,
+  exclude: readonly string[],
+  hostFolder?: string
+): PackedFolder | null {
   if (statSync(root, { throwIfNoEntry: false })?.isDirectory() !== true) return null
-  const isExcluded = excludedBy(exclude)
+  const selection = { root, beside, exclude }
+  const known = hostFolder === undefined ? null : new KnownArchive(hostFolder, selection)
+  const former = known?.read()
+  const unchanged = former && findUnchanged(selection, former.stamp, former.stored)
+  if (unchanged != null) return unchanged
+  const { stamp, ...packed } = pack(selection)
+  // Only a large archive has its digest by now. For a small one, opening the files takes most of the time.
+  if (stamp !== null && packed.archive.stored !== undefined) known?.write(stamp, packed.archive.stored)
+  return packed
+}
+
+function pack(selection: Selection): PackedFolder & { readonly stamp: string | null } {
   const writer = new ArchiveWriter()
+  const stamp = new FolderStamp()
+  const entries: PackedFolder['entries'][number][] = []
+  visitEntries(selection, (header, file) => {
+    stamp.add(header, file?.info)
+    entries.push({ ...header, at: writer.add(header, file && chunksOf(file.descriptor, header.size)) })
+  })
+  return { archive: writer.end(), entries, stamp: stamp.end() }
+}
+
+/** Returns null if the folder has another stamp by now. */
+function findUnchanged(
+  selection: Selection,
+  formerStamp: string,
+  stored: StoredContent
+): PackedFolder | null {
+  const stamp = new FolderStamp()
   const entries: PackedFolder['entries'][number][] = []
   let bytes = 0
-  const add = (header: TarHeader, body?: Iterable<Uint8Array>): void => {
+  visitEntries(selection, (header, file) => {
+    stamp.add(header, file?.info)
+    const at = bytes + tarHeader(header).length
+    entries.push({ ...header, at })
+    bytes = at + header.size + tarPadding(header.size).length
+  })
+  if (stamp.end() !== formerStamp || bytes + tarEnd.length !== stored.bytes) return null
+  const read = (): Iterable<Uint8Array> => {
+    const { archive } = pack(selection)
+    if (archive.read !== undefined && archive.stored?.hash === stored.hash) return archive.read()
+    throw new ViolinError('refused', `${selection.root} has changed while it was read`, 'repeat the command')
+  }
+  return { archive: { data: new Uint8Array(0), entries: entries.length, stored, read }, entries }
+}
+
+function visitEntries({ root, beside, exclude }: Selection, visit: Visit): void {
+  const isExcluded = excludedBy(exclude)
+  let count = 0
+  let bytes = 0
+  const add: Visit = (header, file) => {
     bytes += header.size
     if (bytes > maxArchiveBytes) throw refusal(`it has over ${maxArchiveBytes / 2 ** 20} MiB`)
-    if (entries.length === maxArchiveEntries)
+    if (++count > maxArchiveEntries)
       throw refusal(`it has over ${maxArchiveEntries} files, folders and links`)
-    entries.push({ ...header, at: writer.add(header, body) })
+    visit(header, file)
   }
-  const addFile = (name: string, file: number): void => {
+  const addFile = (name: string, descriptor: number): void => {
     using opened = new DisposableStack()
-    const info = fstatSync(opened.adopt(file, closeSync))
+    const info = fstatSync(opened.adopt(descriptor, closeSync))
     if (!info.isFile()) throw new Error('not a regular file')
-    add({ kind: 'file', name, target: '', mode: modeOf(info), size: info.size }, chunksOf(file, info.size))
+    add({ kind: 'file', name, target: '', mode: modeOf(info), size: info.size }, { descriptor, info })
   }
   const walk = (folder: TreeFolder, above: string): void => {
     const listed = readdirSync(folder.path, { withFileTypes: true })
@@ -65,7 +136,6 @@ export function packFolder(root: string, beside: string, exclude: readonly strin
   }
   using top = TreeFolder.root(root)
   walk(top, '')
-  return { archive: writer.end(), entries }
 }
 
 /**

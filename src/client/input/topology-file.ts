@@ -99,6 +99,8 @@ export interface ReadOptions
   readonly hasInputs?: true
   /** Reads the folders of `shared:` as single files, which `class update` compares. */
   readonly listsFolders?: true
+  /** The folder of the host, which remembers the large folders of `shared:`. */
+  readonly hostFolder?: string
   /** Replaces the name in the file. */
   readonly name?: string | undefined
 }
@@ -115,10 +117,10 @@ export async function readTopology(
   const { pullImage, buildImage, checkTopology, labRoot, name, hasInputs, variables, driver, keep } = options
   const opened =
     typeof file === 'object'
-      ? openText(file)
+      ? openText(file, options.hostFolder)
       : file === '-'
         ? openInput(await readInput())
-        : openTopology(file ?? defaultSource(), labRoot, followsFolders(options))
+        : openTopology(file ?? defaultSource(), labRoot, followsFolders(options), options.hostFolder)
   if (!('compose' in opened)) assertNoComposeOptions(options)
   const confirmOutside =
     typeof file === 'object' ? exceptOwnPaths(file, options.confirmOutside) : options.confirmOutside
@@ -314,7 +316,12 @@ async function withImages(
 type Opened = (TopologyText & { readonly used: UsedFiles }) | OpenedLab | ComposeFile
 
 /** `isSampled`: of the folders that a lab could mount or mirror, only samples are read. */
-function openTopology(source: string, labRoot: string | undefined, isSampled: boolean): Opened {
+function openTopology(
+  source: string,
+  labRoot: string | undefined,
+  isSampled: boolean,
+  hostFolder?: string
+): Opened {
   const isFolder = existsSync(source) && statSync(source).isDirectory()
   if (isFolder && topologyFilesIn(source).length === 0)
     return openComposeFile(source) ?? importLab(source, labRoot, isSampled)
@@ -322,7 +329,7 @@ function openTopology(source: string, labRoot: string | undefined, isSampled: bo
   if (isNamedAsLab(file)) return importLab(file, labRoot, isSampled)
   const text = readText(file)
   if (isContainerlab(file, text)) return importLab(file, labRoot, isSampled)
-  return openCompose(text, file, 'file') ?? withFiles(text, file, dirname(file))
+  return openCompose(text, file, 'file') ?? withFiles(text, file, dirname(file), hostFolder)
 }
 
 /** Returns the Compose file of a path, or of a folder without a lab; null: it is none. Throws ViolinError. */
@@ -351,13 +358,18 @@ function openInput(data: Uint8Array): Opened {
   return openText({ text: decodeText(data, inputName), file: inputName, folder: '.' })
 }
 
-function openText({ text, file, folder }: InlineTopology): Opened {
-  return openCompose(text, file, 'text', folder) ?? withFiles(text, file, folder)
+function openText({ text, file, folder }: InlineTopology, hostFolder?: string): Opened {
+  return openCompose(text, file, 'text', folder) ?? withFiles(text, file, folder, hostFolder)
 }
 
-function withFiles(text: string, file: string, folder: string): Opened {
+function withFiles(text: string, file: string, folder: string, hostFolder?: string): Opened {
   const used = new UsedFiles(folder)
-  return { text, file, used, ...readBeside(folder, used) }
+  return { text, file, used, ...readBeside(folder, used, { hostFolder }) }
+}
+
+interface PackOptions {
+  readonly onFolder?: (local: string, packed: PackedFolder) => void
+  readonly hostFolder?: string | undefined
 }
 
 /**
@@ -368,7 +380,7 @@ function withFiles(text: string, file: string, folder: string): Opened {
 export function readBeside(
   folder: string,
   used?: UsedFiles,
-  onFolder?: (local: string, packed: PackedFolder) => void
+  { onFolder, hostFolder }: PackOptions = {}
 ): FilesBeside {
   const archives = new Map<string, FolderArchive | null>()
   const files = new Map<string, LocalFile>()
@@ -388,7 +400,7 @@ export function readBeside(
     return file
   }
   const pack = (local: string, exclude: readonly string[]): FolderArchive | null => {
-    const packed = packFolder(resolve(folder, local), folder, exclude)
+    const packed = packFolder(resolve(folder, local), folder, exclude, hostFolder)
     if (packed === null) return null
     const { archive, entries } = packed
     const real = realpathSync.native(resolve(folder, local))
@@ -450,8 +462,10 @@ export function readTopologyAndFiles(
   onFile(path, data)
   const text = decodeText(data, path)
   const fullPath = (local: string): string => resolve(dirname(path), local)
-  const beside = readBeside(dirname(path), used, (local, packed) => {
-    for (const file of listFiles(loadEntries(packed)).files) onFile(fullPath(local + file.path), file.data)
+  const beside = readBeside(dirname(path), used, {
+    onFolder(local, packed) {
+      for (const file of listFiles(loadEntries(packed)).files) onFile(fullPath(local + file.path), file.data)
+    }
   })
   const readFile: ReadFile = (local, maxBytes) => {
     const file = beside.readFile(local, maxBytes)

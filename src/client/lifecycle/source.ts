@@ -107,6 +107,7 @@ export async function prepareApply(
   const request = await readRequest(host.service, source, {
     ...imageSources(host, pull, json),
     copiesLab: host.isTemporary,
+    hostFolder: host.dir,
     prepareImages: async (builds, others) => {
       await buildImages(host, builds, json)
       await importLocalImages(host, others)
