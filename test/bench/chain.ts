@@ -11,7 +11,8 @@ import { json, numberOption, numbersOption, readOptions } from './usage.ts'
 
 const options = readOptions({
   command: 'npm run bench -- chain',
-  measures: 'TCP and ping through routers of one host, beside veth pairs and Linux bridges. Needs root.',
+  measures:
+    'TCP and ping through routers of one host, beside veth pairs, Linux bridges and bare rules of nftables. Needs root.',
   options: {
     json,
     routers: numbersOption('routers between the ends', [8, 32], 1),
@@ -21,15 +22,19 @@ const options = readOptions({
 
 const goals: Readonly<Record<string, Goal>> = {
   'TCP, 8 routers, to veth': { atLeast: 0.6 },
-  'TCP, 32 routers, to veth': { atLeast: 0.5 },
+  'TCP, 32 routers, to veth': { atLeast: 0.8 },
   'TCP, 8 routers, to bridge': { atLeast: 1 },
   'ping, 8 routers, to veth': { atMost: 2 }
 }
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
 const prefix = `chain${process.pid}`
 
-/** Link i has the subnet 10.0.i.0/24, with .1 at node i and .2 at the next. */
-function chainOfKernel(kind: 'veth' | 'bridge', routers: number, cleanup: DisposableStack): IperfEnds {
+/** Link i has the subnet 10.0.i.0/24, with .1 at node i and .2 at the next. `rule` is the least that a flow cache can cost. */
+function chainOfKernel(
+  kind: 'veth' | 'bridge' | 'rule',
+  routers: number,
+  cleanup: DisposableStack
+): IperfEnds {
   const node = (i: number | 'switch'): string => `${prefix}-${kind}-${i}`
   const ip = (i: number | 'switch', ...lines: string[]): void => {
     for (const line of lines) run('ip', '-n', node(i), ...line.split(' '))
@@ -41,17 +46,29 @@ function chainOfKernel(kind: 'veth' | 'bridge', routers: number, cleanup: Dispos
   }
   for (const i of upTo(routers + 1)) {
     if (kind === 'veth') ip(i, `link add right type veth peer name left netns ${node(i + 1)}`)
-    else
+    else {
       ip(
         'switch',
-        `link add br${i} up type bridge`,
-        `link add a${i} up master br${i} type veth peer name right netns ${node(i)}`,
-        `link add b${i} up master br${i} type veth peer name left netns ${node(i + 1)}`
+        `link add a${i} up type veth peer name right netns ${node(i)}`,
+        `link add b${i} up type veth peer name left netns ${node(i + 1)}`
       )
+      if (kind === 'bridge')
+        ip(
+          'switch',
+          `link add br${i} up type bridge`,
+          `link set a${i} master br${i}`,
+          `link set b${i} master br${i}`
+        )
+      else inNamespace(node('switch'), 'nft', forwarding(`a${i}`, `b${i}`) + forwarding(`b${i}`, `a${i}`))
+    }
     ip(i, 'link set right up', `addr add 10.0.${i}.1/24 dev right`, `route add default via 10.0.${i}.2`)
     ip(i + 1, 'link set left up', `addr add 10.0.${i}.2/24 dev left`, `route add 10.0.0.1 via 10.0.${i}.1`)
   }
   return { from: node(0), to: node(routers + 1), ip: `10.0.${routers}.2` }
+}
+
+function forwarding(from: string, to: string): string {
+  return `table netdev ${from} { chain ${from} { type filter hook ingress device ${from} priority 0; fwd to ${to}; }; };`
 }
 
 function chainOfViolin(routers: number, cleanup: DisposableStack): Promise<IperfEnds> {
@@ -94,7 +111,8 @@ async function measure(routers: number): Promise<Row[]> {
   const chains = {
     VIOLIN: await chainOfViolin(routers, cleanup),
     veth: chainOfKernel('veth', routers, cleanup),
-    bridge: chainOfKernel('bridge', routers, cleanup)
+    bridge: chainOfKernel('bridge', routers, cleanup),
+    rule: chainOfKernel('rule', routers, cleanup)
   }
   const rows: Row[] = []
   for (const [figure, unit, sample] of [
@@ -106,9 +124,10 @@ async function measure(routers: number): Promise<Row[]> {
       runs.push({
         VIOLIN: await sample(chains.VIOLIN),
         veth: await sample(chains.veth),
-        bridge: await sample(chains.bridge)
+        bridge: await sample(chains.bridge),
+        rule: await sample(chains.rule)
       })
-    for (const kind of ['VIOLIN', 'veth', 'bridge'] as const) {
+    for (const kind of ['VIOLIN', 'veth', 'bridge', 'rule'] as const) {
       const ratio = `${figure}, ${routers} routers, to ${kind}`
       rows.push(
         row(
