@@ -372,7 +372,9 @@ export class KeptFiles {
     const isNamed = (): boolean => this.#keptOf(id) !== undefined
     try {
       while (!(await isUnused(id)) && !isNamed())
-        await sleep(unusedCheckMs, undefined, { ref: false, signal: this.#sliceEnded.signal }).catch(() => undefined)
+        await sleep(unusedCheckMs, undefined, { ref: false, signal: this.#sliceEnded.signal }).catch(
+          () => undefined
+        )
       await store.inTurn(id, async () => {
         if (isNamed()) return
         const heir = this.#heirOf(id)

@@ -83,7 +83,10 @@ async function removeEntry(path: Buffer): Promise<boolean> {
   if (info === null) return false
   // An empty folder needs no permission to enter it.
   if (info.isDirectory()) return remains(() => rmdirSync(path), 'ENOTEMPTY')
-  await remains(() => (info.size > maxSyncBytes && info.nlink === 1 ? unlink(path) : unlinkSync(path)), 'EISDIR')
+  await remains(
+    () => (info.size > maxSyncBytes && info.nlink === 1 ? unlink(path) : unlinkSync(path)),
+    'EISDIR'
+  )
   return false
 }
 

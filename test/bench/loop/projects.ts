@@ -29,7 +29,9 @@ export async function imageArchive(reference: string): Promise<Uint8Array> {
 }
 
 function servers(count: number, image: string): Record<string, string> {
-  const services = Object.fromEntries(Array.from({ length: count }, (_, index) => [`s${index + 1}`, { image }]))
+  const services = Object.fromEntries(
+    Array.from({ length: count }, (_, index) => [`s${index + 1}`, { image }])
+  )
   return { 'compose.yaml': JSON.stringify({ services }) }
 }
 
