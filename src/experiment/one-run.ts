@@ -1,28 +1,25 @@
-/** Runs an experiment once, in a VIOLIN that it creates and deletes. */
+/** Runs an experiment once. */
 import type { Service } from '#api/contract.ts'
-import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { JunitCase } from '#core/checks/junit.ts'
 import { Schedule, type ExperimentStep } from '#core/run/experiment.ts'
 import type { Faithful, Verdict } from '#core/status/verdict.ts'
-import { ProgressLine } from '#terminal/progress-line.ts'
-import { line, reportLine } from '#terminal/print.ts'
+import { reportLine } from '#terminal/print.ts'
 import type { Scenario } from '#topology/scenario/scenario.ts'
 import { join } from 'node:path'
-import { withTrashNotice } from '#client/base/trash-notice.ts'
 import { describeAction, runStep } from './actions.ts'
 import { environmentOf } from './environment.ts'
 import { isMeasuring, type Value } from './measured.ts'
 import { maxMeasuredLines, resultNames, type Results } from './results.ts'
+import { readEvents } from './timeline.ts'
 import { TimingLog } from './timing-log.ts'
 import { counted } from '#core/base/list-first.ts'
 import { moduleHints } from '#core/run/kernel-needs.ts'
 import { printable } from '#core/base/printable.ts'
 import type { Failure } from '#core/status/failures.ts'
-import { explainStart, Watch } from './watch.ts'
+import type { RunViolin } from './run-violin.ts'
+import { Watch } from './watch.ts'
 
-/** Timeout for deleting the VIOLIN afterwards. */
-const deleteTimeoutMs = 60_000
 const maxReasonLength = 300
 
 export interface Outcome {
@@ -37,7 +34,8 @@ export interface Outcome {
 }
 
 export interface RunOptions {
-  /** Keep the VIOLIN running. */
+  readonly violin: RunViolin
+  /** The VIOLIN keeps running afterwards. */
   readonly keep: boolean
   readonly timeoutMs: number
   /** Command that repeats the experiment. */
@@ -58,64 +56,52 @@ export async function runExperiment(
   scenario: Scenario,
   createResults: () => Promise<Results>,
   signal: AbortSignal,
-  { keep, timeoutMs, again, omitted, startFolder, onCases }: RunOptions
+  { violin, keep, timeoutMs, again, omitted, startFolder, onCases }: RunOptions
 ): Promise<Outcome & { readonly values: readonly Value[] }> {
   const { topology } = scenario
-  const violins = await service.list({})
-  if (violins.some(({ name, mine }) => name === topology.name && mine))
-    throw new ViolinError(
-      'name-taken',
-      `${topology.name} already exists`,
-      `delete it first: violin down ${topology.name}`
-    )
-  const lifecycle = new Lifecycle({ service, isCopy: true })
+  const isReused = await violin.prepare(topology)
   const startedAt = new Date().toISOString()
-  try {
-    const startWarnings = await applyTopology(lifecycle, topology, timeoutMs).catch(
-      async (error: unknown) => {
-        await explainStart(service, scenario, startFolder, Date.parse(startedAt))
-        const { code, message } = errorData(error)
-        if (code !== 'timeout' || keep) throw error
-        throw new ViolinError(code, message, `see its logs in ${startFolder}, or raise --timeout`)
-      }
+  const watch = new Watch(service, scenario, isReused ? await readEvents(service, topology.name) : [])
+  const startWarnings = await violin.start(topology, timeoutMs).catch(async (error: unknown) => {
+    await watch.explainStart(startFolder)
+    const { code, message } = errorData(error)
+    if (code !== 'timeout' || keep) throw error
+    throw new ViolinError(code, message, `see its logs in ${startFolder}, or raise --timeout`)
+  })
+  const results = await createResults()
+  const environment = await environmentOf(service, scenario, {
+    startedAt,
+    warnings: startWarnings,
+    again,
+    omitted
+  })
+  await results.writeFile(resultNames.environment, `${JSON.stringify(environment, null, 2)}\n`)
+  const timing = new TimingLog(
+    environment.entities.flatMap(({ host }) => host ?? []),
+    () => service.stats({ name: topology.name })
+  )
+  await watch.begin()
+  const failed = signal.aborted ? [] : await runSteps(service, scenario, { results, timing, watch }, signal)
+  const observed = await watch.end()
+  const verdict = await results.judge(timing)
+  const about = `Run on ${startedAt}, seed ${scenario.seed}, VIOLIN ${environment.violin}, ${counted(environment.hosts.length, 'host')}.`
+  await results.close(scenario.name, about, scenario.steps, observed)
+  if (signal.aborted)
+    throw new ViolinError(
+      'refused',
+      'the experiment was interrupted',
+      `partial results are in ${results.folder}`
     )
-    const results = await createResults()
-    const environment = await environmentOf(service, scenario, {
-      startedAt,
-      warnings: startWarnings,
-      again,
-      omitted
-    })
-    await results.writeFile(resultNames.environment, `${JSON.stringify(environment, null, 2)}\n`)
-    const timing = new TimingLog(
-      environment.entities.flatMap(({ host }) => host ?? []),
-      () => service.stats({ name: topology.name })
-    )
-    const watch = await Watch.begin(service, scenario)
-    const failed = signal.aborted ? [] : await runSteps(service, scenario, { results, timing, watch }, signal)
-    const observed = await watch.end()
-    const verdict = await results.judge(timing)
-    const about = `Run on ${startedAt}, seed ${scenario.seed}, VIOLIN ${environment.violin}, ${counted(environment.hosts.length, 'host')}.`
-    await results.close(scenario.name, about, scenario.steps, observed)
-    if (signal.aborted)
-      throw new ViolinError(
-        'refused',
-        'the experiment was interrupted',
-        `partial results are in ${results.folder}`
-      )
-    const { failures } = observed
-    const failedCases = failures.map(({ machine, reason }): JunitCase => ({
-      name: `machine ${machine}`,
-      status: 'failed',
-      detail: reason,
-      durationMs: 0
-    }))
-    onCases([...results.cases, ...failedCases])
-    for (const { reason } of failures) reportLine(`✖ ${printable(reason, maxReasonLength)}`)
-    return { ...outcomeOf(scenario, results, { failed, verdict, entities: environment.entities }), failures }
-  } finally {
-    if (!keep) await remove(service, lifecycle, topology.name)
-  }
+  const { failures } = observed
+  const failedCases = failures.map(({ machine, reason }): JunitCase => ({
+    name: `machine ${machine}`,
+    status: 'failed',
+    detail: reason,
+    durationMs: 0
+  }))
+  onCases([...results.cases, ...failedCases])
+  for (const { reason } of failures) reportLine(`✖ ${printable(reason, maxReasonLength)}`)
+  return { ...outcomeOf(scenario, results, { failed, verdict, entities: environment.entities }), failures }
 }
 
 interface Ran {
@@ -155,35 +141,6 @@ function missingValueWarning(
   if (action.kind !== 'exec' || !isMeasuring(action.run) || values.some(({ step }) => step === name))
     return null
   return `${name} has no value: it printed no reply of ping and no total of an iperf3 receiver`
-}
-
-/** Applies the topology, waits until it runs, and returns its warnings. */
-async function applyTopology(
-  lifecycle: Lifecycle,
-  topology: Scenario['topology'],
-  timeoutMs: number
-): Promise<string[]> {
-  const warnings: string[] = []
-  using progress = new ProgressLine(`applying ${topology.name}`)
-  for await (const row of await lifecycle.apply({ topology, wait: true, timeoutMs })) {
-    if (row.kind === 'waiting') progress.show(row.text)
-    if (row.kind === 'warning' || row.kind === 'done') progress.report(line(row.text))
-    if (row.kind === 'warning') warnings.push(row.text)
-  }
-  return warnings
-}
-
-async function remove(service: Service, lifecycle: Lifecycle, name: string): Promise<void> {
-  try {
-    await withTrashNotice(service, async () => {
-      await Array.fromAsync(await lifecycle.delete({ name, timeoutMs: deleteTimeoutMs }))
-    })
-  } catch (error: unknown) {
-    // A VIOLIN that was refused has never existed.
-    if (errorData(error).code === 'unknown-violin') return
-    // This error is only printed, because an earlier error is more important.
-    reportLine(`${name} was not deleted: ${errorData(error).message}`)
-  }
 }
 
 interface Observers {

@@ -3,6 +3,7 @@ import { existsSync, statSync } from 'node:fs'
 import { chmod } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import type { Host } from '#client/base/host.ts'
+import { withTrashNotice } from '#client/base/trash-notice.ts'
 import { getBuiltImage, supplyImages } from '#client/input/lab-images.ts'
 import type { ConfirmOutside } from '#client/input/used-files.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -19,6 +20,7 @@ import type { Inputs } from './inputs.ts'
 import { hasFailed, runExperiment, type RunOptions, type Outcome } from './one-run.ts'
 import { isResults, replaceResults } from './results-folder.ts'
 import { resultNames, Results } from './results.ts'
+import { RunViolin } from './run-violin.ts'
 import { describeRun, runSeries, type SeriesOutcome } from './series.ts'
 import type { Round } from '#core/faults/random-schedule.ts'
 import { withDrawnSteps } from '#topology/scenario/write-drawn.ts'
@@ -123,7 +125,7 @@ async function runAll(
   if (omitted.length > 0) reportLine(`the results omit ${listFirst(omitted, maxNamed)}`)
   const entities = read.flatMap(({ scenario }) => scenario.topology.entities)
   await supplyImages(host.service, entities, { buildImage: (image) => getBuiltImage(host, image, signal) })
-  const runner = new Runner(host, { path, settings, folder }, { ...options, signal })
+  await using runner = new Runner(host, { path, settings, folder }, { ...options, signal })
   let failing: { readonly files: ScenarioFiles; readonly outcome: Outcome } | undefined
   const run = async (
     one: Run,
@@ -149,8 +151,9 @@ async function runAll(
 }
 
 /** Runs the readings of one scenario file. */
-class Runner {
+class Runner implements AsyncDisposable {
   readonly #host: Host
+  readonly #violin: RunViolin
   readonly #experiment: { readonly path: string; readonly settings: Settings; readonly folder: string }
   readonly #options: ExperimentOptions & { readonly signal: AbortSignal }
 
@@ -160,6 +163,7 @@ class Runner {
     options: ExperimentOptions & { readonly signal: AbortSignal }
   ) {
     this.#host = host
+    this.#violin = new RunViolin(host.service)
     this.#experiment = experiment
     this.#options = options
   }
@@ -179,6 +183,7 @@ class Runner {
       return createResults(into, inputs)
     }
     return runExperiment(this.#host.service, scenario, create, signal, {
+      violin: this.#violin,
       keep,
       timeoutMs,
       again,
@@ -212,6 +217,10 @@ class Runner {
     const file = shrunkPath(path)
     await writeUserFile(file, textOf(rounds), statSync(path).mode & 0o777)
     return { file, faults: rounds.length, ...counts }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#options.keep !== true) await withTrashNotice(this.#host.service, () => this.#violin.delete())
   }
 }
 

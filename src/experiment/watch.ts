@@ -18,19 +18,20 @@ const keyOf = ({ host, at }: EventRow): string => `${host} ${at}`
 export class Watch {
   readonly #service: Service
   readonly #scenario: Scenario
-  /** The events of the start. Their times would not do, because the clocks of hosts differ. */
-  readonly #earlier: ReadonlySet<string>
+  /** The events of former runs. Their times would not do, because the clocks of hosts differ. */
+  readonly #ofFormerRuns: ReadonlySet<string>
+  #ofStart: ReadonlySet<string> = new Set()
   #startMs = Date.now()
 
-  private constructor(service: Service, scenario: Scenario, earlier: readonly EventRow[]) {
+  constructor(service: Service, scenario: Scenario, former: readonly EventRow[]) {
     this.#service = service
     this.#scenario = scenario
-    this.#earlier = new Set(earlier.map(keyOf))
+    this.#ofFormerRuns = new Set(former.map(keyOf))
   }
 
-  /** Begins when the VIOLIN runs. */
-  static async begin(service: Service, scenario: Scenario): Promise<Watch> {
-    return new Watch(service, scenario, await readEvents(service, scenario.topology.name))
+  /** Notes that the VIOLIN runs. */
+  async begin(): Promise<void> {
+    this.#ofStart = new Set((await this.#events()).map(keyOf))
   }
 
   /** Notes that the first step can start. */
@@ -41,8 +42,8 @@ export class Watch {
   async end(): Promise<Observed> {
     const { topology, mayFail } = this.#scenario
     await reportEnds(this.#service, topology.name)
-    const events = await readEvents(this.#service, topology.name)
-    const all = failuresIn(events.filter((event) => !this.#earlier.has(keyOf(event))))
+    const events = await this.#events()
+    const all = failuresIn(events.filter((event) => !this.#ofStart.has(keyOf(event))))
     const byMachine = Map.groupBy(
       all.filter(({ machine }) => !mayFail.includes(machine)),
       ({ machine }) => machine
@@ -52,29 +53,29 @@ export class Watch {
       failures: [...byMachine.values()].flatMap((own) => own.slice(0, 1))
     }
   }
-}
 
-/** Writes the timeline of a VIOLIN that has not started, before its deletion. Only prints its own errors. */
-export async function explainStart(
-  service: Service,
-  { name, topology }: Scenario,
-  folder: string,
-  startMs: number
-): Promise<void> {
-  try {
-    if (!(await service.list({})).some((one) => one.mine && one.name === topology.name)) return
-    const moments = inOrder(
-      await momentsOf(service, topology.name, await readEvents(service, topology.name), startMs)
-    )
-    // Logs can have secrets.
-    await makeFolder(folder, 0o700)
-    await writeUserFile(join(folder, resultNames.timeline), timelineLines(moments))
-    await writeUserFile(
-      join(folder, resultNames.page),
-      pageOf(`${name} did not start`, timelineTable(moments))
-    )
-    reportLine(`the events and logs of the start are in ${join(folder, resultNames.page)}`)
-  } catch (error: unknown) {
-    reportLine(`the events and logs of the start are lost: ${errorData(error).message}`)
+  /** Writes the timeline of a VIOLIN that has not started, before its deletion. Only prints its own errors. */
+  async explainStart(folder: string): Promise<void> {
+    const service = this.#service
+    const { name, topology } = this.#scenario
+    try {
+      if (!(await service.list({})).some((one) => one.mine && one.name === topology.name)) return
+      const moments = inOrder(await momentsOf(service, topology.name, await this.#events(), this.#startMs))
+      // Logs can have secrets.
+      await makeFolder(folder, 0o700)
+      await writeUserFile(join(folder, resultNames.timeline), timelineLines(moments))
+      await writeUserFile(
+        join(folder, resultNames.page),
+        pageOf(`${name} did not start`, timelineTable(moments))
+      )
+      reportLine(`the events and logs of the start are in ${join(folder, resultNames.page)}`)
+    } catch (error: unknown) {
+      reportLine(`the events and logs of the start are lost: ${errorData(error).message}`)
+    }
+  }
+
+  async #events(): Promise<EventRow[]> {
+    const all = await readEvents(this.#service, this.#scenario.topology.name)
+    return all.filter((event) => !this.#ofFormerRuns.has(keyOf(event)))
   }
 }
