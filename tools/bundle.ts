@@ -23,7 +23,7 @@ const out = join(root, 'dist')
 /** Source of each program, by its name in dist/. */
 const programs = {
   violin: 'src/cli/launch.ts',
-  daemon: 'src/daemon/main.ts',
+  daemon: 'src/daemon/launch.ts',
   slice: 'src/slice/main.ts',
   'port-mapper': 'src/daemon/nat/port-mapper.ts',
   'relay-worker': 'src/daemon/relay/relay-worker.ts',
@@ -38,6 +38,9 @@ const programs = {
   signature: 'src/images/debian/archive/signature.ts',
   library: 'src/library/index.ts'
 } as const
+
+/** The bundles that the entry points of these programs run (src/process/cached-bundle.ts). */
+const cachedBundles = { commands: 'src/cli/main.ts', 'daemon-main': 'src/daemon/main.ts' } as const
 
 /**
  * Loads a module of Node when the code first reads one of its exports. An `import` would load all of them at the start of
@@ -162,11 +165,10 @@ async function bundle(): Promise<void> {
   // Replaces one file at a time, because a daemon may start a program from this folder meanwhile.
   for (const folder of ['guest', 'man', 'types'])
     await rm(join(out, folder), { recursive: true, force: true })
-  const commands = await bundleCommands()
-  const define = { ...options.define, commandsDigest: JSON.stringify(commands.digest) }
-  const { metafile } = await build({ ...options, define, entryPoints, outdir: out, metafile: true })
+  const cached = await bundleForCache()
+  const { metafile } = await build({ ...options, entryPoints, outdir: out, metafile: true })
   const page = await bundleDashboard()
-  const thirdParty = thirdPartyOf(root, [...Object.keys(metafile.inputs), ...commands.inputs, ...page])
+  const thirdParty = thirdPartyOf(root, [...Object.keys(metafile.inputs), ...cached, ...page])
   await writeFile(join(out, 'third-party.json'), `${JSON.stringify(thirdParty, null, 2)}\n`)
   await cp(join(root, 'src/guest'), join(out, 'guest'), { recursive: true })
   for await (const library of glob('src/**/*.so', { cwd: root })) {
@@ -175,7 +177,9 @@ async function bundle(): Promise<void> {
     await chmod(join(out, basename(library)), 0o755)
   }
   const sizes = await Promise.all(
-    [...Object.keys(programs), 'commands'].map(async (name) => (await stat(join(out, `${name}.js`))).size)
+    Object.keys({ ...programs, ...cachedBundles }).map(
+      async (name) => (await stat(join(out, `${name}.js`))).size
+    )
   )
   writeManual()
   await writeDeclarations(root, programs.library, join(out, 'types'))
@@ -185,21 +189,23 @@ async function bundle(): Promise<void> {
   )
 }
 
-/** Bundles the command line as the function that src/cli/launch.ts runs. Returns its digest, and the files that are in it. */
-async function bundleCommands(): Promise<{ digest: string; inputs: string[] }> {
-  const outfile = join(out, 'commands.js')
-  const { metafile } = await build({
+/** Writes each bundle as one function, followed by its digest. Returns the files that are in them. */
+async function bundleForCache(): Promise<string[]> {
+  const { metafile, outputFiles } = await build({
     ...options,
     format: 'cjs',
     banner: { js: "(function (require, $meta) { 'use strict';" },
     footer: { js: '})' },
     define: { ...options.define, 'import.meta': '$meta' },
     plugins: [...(options.plugins ?? []), evaluated(/\/src\/cli\/summary\.ts$/)],
-    entryPoints: [join(root, 'src/cli/main.ts')],
-    outfile,
+    absWorkingDir: root,
+    entryPoints: cachedBundles,
+    outdir: out,
+    write: false,
     metafile: true
   })
-  return { digest: hash('sha256', await readFile(outfile)), inputs: Object.keys(metafile.inputs) }
+  for (const { path, text } of outputFiles) await writeFile(path, `${text}// ${hash('sha256', text)}`)
+  return Object.keys(metafile.inputs)
 }
 
 /** Makes the pages of `violin ui` and `violin class serve`; returns the files that are in them. */

@@ -4,7 +4,7 @@
  * `TASK --dir DIR` does a task of api/tasks.ts: it reads options as JSON from standard input and prints one JSON line,
  * `{"ok":…}` or `{"error":…}`.
  */
-import { flushCompileCache } from 'node:module'
+import { channel } from 'node:diagnostics_channel'
 import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 import * as z from 'zod'
@@ -12,6 +12,7 @@ import { isName } from '#core/base/name.ts'
 import type { Tasks } from '#api/tasks.ts'
 import { ViolinError, errorCodes, errorData } from '#core/base/errors.ts'
 import { runProgram } from '#process/program.ts'
+import { warmChannel } from '#process/warm-channel.ts'
 import { printable } from '#core/base/printable.ts'
 import { builtInImages } from '#core/spec/image.ts'
 import { buildImage, buildKernelImage, importFromFile, pullContainer, pullLabImages } from './local/build.ts'
@@ -173,7 +174,7 @@ async function run(dir: string, { listen, announce, temporary, debug }: RunFlags
   const addresses = daemon.mesh.addresses().map((address) => address.replace(/\/p2p\/\w+$/, ''))
   process.stdout.write(`${daemon.identity.name} is up at ${listFirst(addresses, 2)}\n`)
   // The daemon of a temporary host has a cache, and ends by SIGKILL.
-  flushCompileCache()
+  channel(warmChannel).publish(null)
   const stopRequested = new Promise<void>((resolve) => {
     process.once('SIGTERM', () => resolve())
     process.once('SIGINT', () => resolve())

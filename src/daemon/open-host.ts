@@ -1,14 +1,9 @@
 /** Opens a host's folder: identity, store, settings, images and records. */
-import { existsSync } from 'node:fs'
-import { chmod } from 'node:fs/promises'
 import { join } from 'node:path'
 import { limitRepeats, type Log } from '#core/base/log.ts'
-import { ImageStore } from '#images/store.ts'
-import { buildTiny } from '#images/tiny.ts'
-import { makeFolder } from '#process/durable.ts'
-import { removeDefaultAcl } from '#process/files/default-acl.ts'
+import { openImageStore } from '#images/open-store.ts'
+import type { ImageStore } from '#images/store.ts'
 import { assertWritable } from '#process/files/writable.ts'
-import { busyboxPath } from '#process/guest-system.ts'
 import type { Store } from '#store/contract.ts'
 import { openOrRepair } from '#store/level.ts'
 import { imageFolder } from './local/build.ts'
@@ -64,7 +59,7 @@ export async function openHost(
   await finishRestore(dir, identity, store)
   const generation = await nextGeneration(store, repair !== null)
   await migrateFolder(dir, identity.mesh, store, daemonLog)
-  const imageStore = await openImageStore(dir)
+  const imageStore = await openImageStore(imageFolder(dir))
   const programs = await copyPrograms(join(dir, 'programs'))
   const eventLog = openEventLog(dir, daemonLog)
   const log = limitRepeats(daemonLog, () => performance.now())
@@ -99,16 +94,4 @@ function openEventLog(dir: string, log: Log): EventLog {
   const text = `the daemon started${wasKilled ? '; the previous one was killed or lost power' : ''}`
   eventLog.add('daemon-started', null, text)
   return eventLog
-}
-
-/** Opens the image store and builds the image `tiny`, unless an earlier start did. */
-async function openImageStore(dir: string): Promise<ImageStore> {
-  const imageStore = new ImageStore(imageFolder(dir))
-  await makeFolder(imageStore.folder, 0o755)
-  removeDefaultAcl(imageStore.folder)
-  // Under root, slices have users of their own. They must read the images, whatever the umask.
-  if (process.getuid?.() === 0) await chmod(imageStore.folder, 0o755)
-  // A host without a guest system offers no driver, but is a member, and can start VIOLINs on others.
-  if (existsSync(busyboxPath)) await buildTiny(join(imageStore.folder, 'tiny'))
-  return imageStore
 }

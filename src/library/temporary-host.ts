@@ -52,12 +52,16 @@ export async function temporaryHost(...args: [options?: TemporaryHostOptions]): 
 }
 
 /** Creates the mesh and starts its daemon in one process, and from compiled code, because each test file waits for it. */
-function startDaemon(host: LabHost, port: number): Promise<void> {
+async function startDaemon(host: LabHost, port: number): Promise<void> {
   const mesh = ['--temporary', hostName, '--listen', `/ip4/${host.address}/tcp/${port}`]
-  const { program, args } = programCommand('daemon', ['run', '--dir', host.folder, ...mesh])
+  const { program, args } = programCommand('daemon', ['run', '--dir', host.folder, ...mesh], [])
   // The home of the daemon is the folder of its host.
   const env = { XDG_CACHE_HOME: process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache') }
-  return host.startDaemon(env, [program, ...compileCacheFlags(), ...args])
+  await Promise.all([
+    host.startDaemon(env, [program, ...compileCacheFlags(), ...args]),
+    // This process is idle while the daemon loads its code. The daemon repeats a failed attempt, and reports the cause.
+    host.prepareImages().catch(() => undefined)
+  ])
 }
 
 class TemporaryClient extends Client {

@@ -5,10 +5,10 @@
 import { channel } from 'node:diagnostics_channel'
 import { flushCompileCache } from 'node:module'
 import { inspect } from 'node:util'
-import { exitChannel } from './exit-channel.ts'
 import { loadLibc } from './libc.ts'
 import { releaseMemory } from './release-memory.ts'
 import { adaptToSmallHost } from './small-host.ts'
+import { warmChannel } from './warm-channel.ts'
 
 const F_GETFL = 3
 const F_SETFL = 4
@@ -36,7 +36,8 @@ export async function exit(status: number): Promise<never> {
   await Promise.all([process.stdout, process.stderr].map(flushed))
   // Node would write its cache of compiled code at its own exit.
   flushCompileCache()
-  channel(exitChannel).publish(status)
+  // A program that has failed has compiled too little.
+  if (status === 0) channel(warmChannel).publish(null)
   const libc = loadLibc()
   const fcntl = libc.func('int fcntl(int fd, int command, int argument)')
   // Other programs share these pipes and terminals, and expect blocking mode.

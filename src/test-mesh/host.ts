@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { errorData, ignoring } from '#core/base/errors.ts'
+import { openImageStore } from '#images/open-store.ts'
 import { programPath } from '#process/programs.ts'
 import { runSync, spawn, systemEnvironment } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
@@ -147,6 +148,11 @@ export class LabHost {
     writeFileSync(path, JSON.stringify({ ...(readJson(path) as object | null), ...settings }), {
       mode: 0o600
     })
+  }
+
+  /** Builds the image `tiny`, as the first start of the daemon would. */
+  async prepareImages(): Promise<void> {
+    await openImageStore(join(this.folder, 'images'))
   }
 
   /**

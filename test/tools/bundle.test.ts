@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { violinProgram } from '#test-mesh/host.ts'
 
 test('the programs are ASCII, because one other character doubles the memory for their source', () => {
-  for (const name of ['commands.js', 'daemon.js', 'slice.js']) {
+  for (const name of ['commands.js', 'daemon-main.js', 'slice.js']) {
     const source = readFileSync(join(dirname(violinProgram()), name), 'utf8')
     assert.equal(/[^\0-\x7f].{0,40}/.exec(source)?.[0], undefined, `write an escape in the source of ${name}`)
   }

@@ -30,12 +30,16 @@ export interface ProgramCommand {
 }
 
 /** Returns the command that runs a program. Without `--`, Node would obey an `--env-file` among its arguments. */
-export function programCommand(program: Program, args: readonly string[]): ProgramCommand {
+export function programCommand(
+  program: Program,
+  args: readonly string[],
+  flags: readonly string[] = nodeFlags(program)
+): ProgramCommand {
   const path = pathOf(program)
   if (!existsSync(path)) {
     throw new ViolinError('tool-missing', `${path} is missing`, 'reinstall violin')
   }
-  return { program: process.execPath, args: [...nodeFlags(program), '--', path, ...args] }
+  return { program: process.execPath, args: [...flags, '--', path, ...args] }
 }
 
 /**
