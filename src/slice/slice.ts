@@ -77,6 +77,8 @@ export class Slice {
   /** Hosts by the keys that the worker uses for them. Former peers are kept. */
   readonly #hosts = new Map<HostKey, HostId>()
   readonly #lanNames = new Map<LanKey, string>()
+  /** Each report of a machine has its MACs, which are hashes. */
+  readonly #macs = new Map<string, Mac>()
   #spec: SliceSpec | null = null
   #stopping: Promise<void> | null = null
   #hasDaemon = false
@@ -115,7 +117,7 @@ export class Slice {
     this.#captures = new Captures({
       source: this.#forwarder,
       lanKey: (lan) => this.#lanKey(lan),
-      macOf: (entity, nic) => macOf(hash, start.violin, entity, nic),
+      macOf: (entity, nic) => this.#macOf(entity, nic),
       spec: () => this.#spec
     })
     this.#probes = new ProbeWatches({
@@ -216,7 +218,7 @@ export class Slice {
       shared: new SharedFolders(start.kept ?? join(start.folder, sliceFiles.shared)),
       machines,
       log,
-      macOf: (entity, nic): Mac => macOf(hash, start.violin, entity, nic),
+      macOf: (entity, nic): Mac => this.#macOf(entity, nic),
       addPort: (lan, mac, source, link) =>
         this.#forwarder.addPort(this.#lanKey(lan), mac, source, null, link),
       setLink: (port, link) => this.#forwarder.setImpairment(port, link),
@@ -322,6 +324,7 @@ export class Slice {
   #configure(spec: SliceSpec): void {
     if (this.#stopping !== null) throw new ViolinError('refused', 'the slice is stopping', 'start it again')
     this.#spec = spec
+    this.#macs.clear()
     this.#forwarder.setLans(spec.lans.map((lan) => this.#lanSpec(spec, lan)))
     this.#forwarder.setRelaying(spec.relays !== false)
     this.#updatePeers()
@@ -366,18 +369,21 @@ export class Slice {
     }
   }
 
-  #owners(ports: NonNullable<SliceSpec['lans'][number]['ports']>): NonNullable<LanSpec['owners']> {
+  #macOf(entity: string, nic: string): Mac {
     const { violin } = this.#parts.start
+    return this.#macs.getOrInsertComputed(`${entity}:${nic}`, () => macOf(hash, violin, entity, nic))
+  }
+
+  #owners(ports: NonNullable<SliceSpec['lans'][number]['ports']>): NonNullable<LanSpec['owners']> {
     return ports.map(({ entity, nic, hosts, maxClaim }) => [
-      macOf(hash, violin, entity, nic),
+      this.#macOf(entity, nic),
       { hosts: hosts.map((host) => this.#keyOf(host)), maxClaim: maxClaim ?? Infinity }
     ])
   }
 
   /** A member can search for a name with the MAC of another port. As under access rules, the earlier port keeps the MAC. */
   #memberPorts(ports: NonNullable<SliceSpec['lans'][number]['ports']>): MemberPort[] {
-    const { violin } = this.#parts.start
-    const byMac = Map.groupBy(ports, ({ entity, nic }) => macOf(hash, violin, entity, nic))
+    const byMac = Map.groupBy(ports, ({ entity, nic }) => this.#macOf(entity, nic))
     return [...byMac].flatMap(([mac, [port]]) => {
       const { hosts: [host] = [], addresses } = port ?? {}
       return host === undefined || addresses === undefined
@@ -387,17 +393,15 @@ export class Slice {
   }
 
   #wireEnds(ends: readonly WireEnd[]): NonNullable<LanSpec['wire']> {
-    const { violin } = this.#parts.start
-    return ends.map(({ entity, nic, ...delays }) => ({ mac: macOf(hash, violin, entity, nic), ...delays }))
+    return ends.map(({ entity, nic, ...delays }) => ({ mac: this.#macOf(entity, nic), ...delays }))
   }
 
   #access({ ports, ...rules }: LanAccess): NonNullable<LanSpec['access']> {
-    const { violin } = this.#parts.start
     return {
       ...rules,
       ports: ports.map(({ entity, nic, hosts, ...port }) => ({
         ...port,
-        mac: Number.parseInt(macOf(hash, violin, entity, nic).replaceAll(':', ''), 16),
+        mac: Number.parseInt(this.#macOf(entity, nic).replaceAll(':', ''), 16),
         hosts: hosts.map((host) => this.#keyOf(host))
       }))
     }
@@ -466,10 +470,9 @@ export class Slice {
     // A caller that then reads the events finds each end of a program until now.
     this.#entities.reportPrograms()
     const worker = await this.#forwarder.status({ watchesStalls: true })
-    const { violin } = this.#parts.start
     const names = new Map(
       (this.#spec?.entities ?? []).flatMap(({ name: entity, nics }) =>
-        nics.map(({ name: nic }) => [macOf(hash, violin, entity, nic), { entity, nic }] as const)
+        nics.map(({ name: nic }) => [this.#macOf(entity, nic), { entity, nic }] as const)
       )
     )
     const trunks = this.#trunkStatuses(worker)

@@ -179,6 +179,8 @@ class NetnsMachine extends BaseMachine implements Machine {
 
   async stop(isFrozen = false, saveChanges?: SaveChanges): Promise<void> {
     this.#stopping = true
+    // For each memory group that ends, the kernel visits all file systems that are still open.
+    if (saveChanges === undefined) this.#root?.[Symbol.dispose]()
     if (this.#jail !== null && this.#hasProgram && !this.#failed && this.#paused === null && !isFrozen)
       await this.#stopProgram(this.#jail)
     this.#jail?.kill()
