@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs'
 import { chmod } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import type { Host } from '#client/base/host.ts'
-import { withTrashNotice } from '#client/base/trash-notice.ts'
+import { trashNotice } from '#client/base/trash-notice.ts'
 import { getBuiltImage, supplyImages } from '#client/input/lab-images.ts'
 import type { ConfirmOutside } from '#client/input/used-files.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -125,6 +125,7 @@ async function runAll(
   if (omitted.length > 0) reportLine(`the results omit ${listFirst(omitted, maxNamed)}`)
   const entities = read.flatMap(({ scenario }) => scenario.topology.entities)
   await supplyImages(host.service, entities, { buildImage: (image) => getBuiltImage(host, image, signal) })
+  await using _notice = await trashNotice(host.service)
   await using runner = new Runner(host, { path, settings, folder }, { ...options, signal })
   let failing: { readonly files: ScenarioFiles; readonly outcome: Outcome } | undefined
   const run = async (
@@ -220,7 +221,7 @@ class Runner implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#options.keep !== true) await withTrashNotice(this.#host.service, () => this.#violin.delete())
+    if (this.#options.keep !== true) await this.#violin.delete()
   }
 }
 

@@ -57,11 +57,10 @@ async function startDaemon(host: LabHost, port: number): Promise<void> {
   const { program, args } = programCommand('daemon', ['run', '--dir', host.folder, ...mesh], [])
   // The home of the daemon is the folder of its host.
   const env = { XDG_CACHE_HOME: process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache') }
-  await Promise.all([
-    host.startDaemon(env, [program, ...compileCacheFlags(), ...args]),
-    // This process is idle while the daemon loads its code. The daemon repeats a failed attempt, and reports the cause.
-    host.prepareImages().catch(() => undefined)
-  ])
+  const started = host.startDaemon(env, [program, ...compileCacheFlags(), ...args])
+  // This process is idle while the daemon loads its code. The daemon repeats a failed attempt, and reports the cause.
+  await Promise.allSettled([started, host.prepareImages()])
+  await started
 }
 
 class TemporaryClient extends Client {

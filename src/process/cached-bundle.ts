@@ -2,6 +2,7 @@
  * Runs a bundle from the code that V8 had compiled during an earlier run. Node's own cache is written before a program runs,
  * so it lacks the bodies of all functions.
  */
+import { createHash } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire, getCompileCacheDir } from 'node:module'
@@ -11,6 +12,7 @@ import { warmChannel } from './warm-channel.ts'
 
 /** A bundle ends with its digest (tools/bundle.ts), because V8 compares only the length of the source. */
 const digestLength = 64
+const checksumBytes = 20
 
 /** Runs a bundle in the folder of this program. Runs that need the same code should have the same `cacheName`. */
 export function runBundle(file: string, cacheName: string): void {
@@ -35,22 +37,27 @@ export function runBundle(file: string, cacheName: string): void {
   run(createRequire(import.meta.url), import.meta)
 }
 
-/** Returns undefined if the file is missing, or belongs to another bundle. */
+/** V8 would crash on damaged data, and does not check it. */
+function checksumOf(digest: string, data: Buffer): Buffer {
+  return createHash('sha1').update(digest).update(data).digest()
+}
+
+/** Returns undefined if the file is missing or damaged, or belongs to another bundle. */
 function readCache(path: string, digest: string): Buffer | undefined {
   try {
     const stored = readFileSync(path)
-    return stored.toString('latin1', 0, digestLength) === digest ? stored.subarray(digestLength) : undefined
+    const data = stored.subarray(0, -checksumBytes)
+    return checksumOf(digest, data).equals(stored.subarray(-checksumBytes)) ? data : undefined
   } catch {
     return undefined
   }
 }
 
-/** V8 would crash on a part of the data, so the file appears whole or not at all. */
 function writeCache(path: string, digest: string, script: Script): void {
   const partial = `${path}.${process.pid}`
   try {
-    const data = Buffer.concat([Buffer.from(digest), script.createCachedData()])
-    writeFileSync(partial, data, { mode: 0o600, flag: 'wx', flush: true })
+    const data = script.createCachedData()
+    writeFileSync(partial, Buffer.concat([data, checksumOf(digest, data)]), { mode: 0o600, flag: 'wx' })
     renameSync(partial, path)
   } catch {
     // Without the cache, the next run only starts more slowly.

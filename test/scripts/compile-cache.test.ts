@@ -35,14 +35,14 @@ test('a command keeps its compiled code in the home', needs('root'), () => {
   assert.ok(usesCache(newHome()))
 })
 
-test('a command replaces the compiled code of another release', needs('root'), () => {
+test('a command replaces damaged compiled code', needs('root'), () => {
   const home = newHome()
   usesCache(home)
   const [path = ''] = globSync(join(home, cache, '*/violin-other'))
-  const digest = readFileSync(path).subarray(0, 64)
-  writeFileSync(path, Buffer.concat([Buffer.alloc(64, '0'), readFileSync(path).subarray(64)]))
+  const damaged = readFileSync(path).fill(0, 40_000, 60_000)
+  writeFileSync(path, damaged)
   usesCache(home)
-  assert.deepEqual(readFileSync(path).subarray(0, 64), digest)
+  assert.ok(!readFileSync(path).equals(damaged))
   const { ino } = statSync(path)
   usesCache(home)
   assert.equal(statSync(path).ino, ino, 'a current cache stays')

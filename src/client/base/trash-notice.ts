@@ -14,6 +14,12 @@ export async function warnOfFullTrash(service: Service, request: Request<'foreca
 
 /** Runs a change, and prints what it has added to the trash. */
 export async function withTrashNotice<T>(service: Service, change: () => Promise<T>): Promise<T> {
+  await using _notice = await trashNotice(service)
+  return await change()
+}
+
+/** Returns an object whose disposal prints the items that the trash has got meanwhile. */
+export async function trashNotice(service: Service): Promise<AsyncDisposable> {
   // A trash that cannot be listed must not fail the change.
   const list = (): Promise<readonly TrashRow[]> =>
     service.trash({}).then(
@@ -21,8 +27,10 @@ export async function withTrashNotice<T>(service: Service, change: () => Promise
       () => []
     )
   const before = new Set((await list()).map(({ id }) => id))
-  const result = await change()
-  const added = (await list()).filter(({ id }) => !before.has(id))
+  return { [Symbol.asyncDispose]: async () => report((await list()).filter(({ id }) => !before.has(id))) }
+}
+
+function report(added: readonly TrashRow[]): void {
   const files = added.filter(({ kind }) => kind !== 'class')
   // A nearly full disk keeps only some of the files, so the notice counts them.
   const what = files.length === 1 ? '1 item' : `${files.length} items`
@@ -30,5 +38,4 @@ export async function withTrashNotice<T>(service: Service, change: () => Promise
     reportLine(`moved ${what} to the trash for up to ${trashDays} days; see \`violin trash\``)
   for (const { id } of added.filter(({ kind }) => kind === 'class'))
     reportLine(`the results are in the trash; to get them back: violin trash restore ${id}`)
-  return result
 }
