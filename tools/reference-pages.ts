@@ -4,6 +4,7 @@ import { buildApp } from '#cli/app.ts'
 import { daemonCodes, type ProblemCode, problemCodes } from '#core/status/problems/codes.ts'
 import { eventKinds } from '#daemon/events/event-kinds.ts'
 import { settingsSchema } from '#daemon/local/settings-file.ts'
+import { metricFamilies } from '#daemon/metrics.ts'
 import { editorSchema, jsonSchema } from '#topology/schema.ts'
 import { openApi } from './openapi.ts'
 
@@ -30,6 +31,7 @@ export async function referencePages(): Promise<ReadonlyMap<string, string>> {
     ['docs/reference/topology.md', topologyPage(withoutReferences(jsonSchema()))],
     ['docs/reference/settings.md', settingsPage(settingsSchema() as Schema)],
     ['docs/reference/events.md', eventsPage()],
+    ['docs/reference/metrics.md', metricsPage()],
     ['docs/reference/problems.md', problemsPage()],
     ['docs/reference/openapi.yaml', openApi()],
     ['config/topology.schema.json', `${JSON.stringify(editorSchema(), null, 2)}\n`]
@@ -69,10 +71,27 @@ function eventsPage(): string {
   return [
     `# Events\n\n${generated}\n`,
     '`violin events` prints what happened on this host, and `violin events NAME` what happened to a VIOLIN on all of its hosts.\n' +
-      'Events survive a restart of the daemon, and each is also a line of [its log](../guides/logs.md).\n',
+      'Events survive a restart of the daemon, and each is also a line of [its log](../guides/troubleshooting.md#read-events-and-logs).\n',
     `| kind | meaning |\n| --- | --- |\n${rows.join('\n')}\n`
   ].join('\n')
 }
+
+function metricsPage(): string {
+  const rows = Object.entries(metricFamilies).map(
+    ([name, [type, meaning]]) => `| \`${name}\` | ${type} | ${cell(meaning)} |`
+  )
+  return [
+    `# Metrics\n\n${generated}\n`,
+    metricsSection,
+    `| name | type | value |\n| --- | --- | --- |\n${rows.join('\n')}\n`
+  ].join('\n')
+}
+
+const metricsSection = `A host [serves these metrics](../guides/troubleshooting.md#monitor-hosts-with-prometheus) to Prometheus. The [glossary](glossary.md) explains the terms.
+
+Metrics of a VIOLIN have the label \`violin\`, which is \`NAME@HOST\` for another owner's VIOLIN if the name is ambiguous. Metrics of a vNIC also have \`lan\`,
+\`entity\` and \`nic\`, and begin at 0 again when its machine restarts. Metrics of a trunk have \`peer\`. [Another page](drops.md#counters) lists the reasons for dropped frames.
+`
 
 function problemsPage(): string {
   const table = (codes: readonly ProblemCode[]): string => {

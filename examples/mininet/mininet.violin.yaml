@@ -1,4 +1,4 @@
-# Debian's Mininet in one virtual machine (docs/guides/mininet.md):
+# Debian's Mininet in one virtual machine (docs/guides/lab-tools.md):
 #   violin image build router --as mininet --with mininet --with openvswitch-switch --with openvswitch-testcontroller
 #   violin up examples/mininet
 #   violin exec mininet/vm -- mn --test pingall

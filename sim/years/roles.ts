@@ -96,7 +96,7 @@ export class SharedViolin {
 
   #forge(thief: Host, known: ViolinView): void {
     const { keeper, accomplice } = this.#cast
-    // An owner that does not know the revocation yet obeys a withdrawal for good (docs/design/threat-model.md).
+    // An owner that does not know the revocation yet obeys a withdrawal for good (docs/reference/threat-model.md).
     const withdrawal = this.#mesh.admits(accomplice.set, thief)
       ? null
       : this.#grants(known, thief, keeper, null)

@@ -36,8 +36,8 @@ export interface HostMetrics {
 type Labels = Readonly<Record<string, string>>
 type Sample = readonly [labels: Labels, value: number]
 
-/** All metrics with their types and descriptions, in the order of the output. docs/reference/metrics.md lists them. */
-const families = {
+/** All metrics with their types and descriptions, in the order of the output. docs/reference/metrics.md is made from them. */
+export const metricFamilies = {
   violin_build_info: ['gauge', 'Always 1; the label has the release of the daemon'],
   violin_members: ['gauge', 'Members of the mesh by state, as this host sees them'],
   violin_connected_members: ['gauge', 'Members that this host is connected to'],
@@ -49,7 +49,7 @@ const families = {
     'gauge',
     '1 while the mesh has neither a second admin nor a recovery file of its admin, else 0'
   ],
-  violin_problems: ['gauge', 'Problems that need attention, by code and severity'],
+  violin_problems: ['gauge', 'Problems that need attention, by code and severity; up to 30 s old'],
   violin_entities: ['gauge', 'Entities on this host by state'],
   violin_vswitch_up: ['gauge', '1 if this host is or reaches a vSwitch of the vLAN, else 0'],
   violin_vswitch_active: ['gauge', '1 if this host is the active vSwitch of the vLAN, else 0'],
@@ -89,16 +89,16 @@ const families = {
   process_resident_memory_bytes: ['gauge', 'Resident memory of the daemon']
 } as const
 
-type Family = keyof typeof families
+type Family = keyof typeof metricFamilies
 
 /** Returns all metrics as text. */
 export function formatMetrics(host: HostMetrics): string {
   const samples = samplesOf(host)
-  return (Object.keys(families) as Family[])
+  return (Object.keys(metricFamilies) as Family[])
     .flatMap((name) => {
       const familySamples = samples[name]
       if (familySamples.length === 0) return []
-      const [type, help] = families[name]
+      const [type, help] = metricFamilies[name]
       const lines = familySamples.map(([labels, value]) => `${name}${formatLabels(labels)} ${value}`)
       return [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...lines]
     })

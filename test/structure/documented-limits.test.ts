@@ -29,14 +29,14 @@ function valueIn(source: string, name: string): number {
   return name.endsWith('MiB') ? value * 2 ** 20 : value
 }
 
-test('docs/reference/limits.md gives the name and value of each limit as in the code', () => {
+test('docs/reference/limits.md gives the value of each limit as in the code that its comment names', () => {
   const rows = readFileSync(join(root, 'docs/reference/limits.md'), 'utf8')
     .split('\n')
     .filter((line) => line.startsWith('| ') && !line.startsWith('| limit ') && !line.startsWith('| ---'))
   assert.ok(rows.length > 30)
   for (const row of rows) {
-    const match = /^\| .+ \| ([\d,]+)(?: (\w+))?(?:, or `\w+`)? \| .+ \| `(\w+)` in `(.+)` \|$/.exec(row)
-    const [, number = '', unit, name = '', path = ''] = match ?? assert.fail(row)
+    const match = /^\| .+ \| ([\d,]+)(?: (\w+))?(?:, or `\w+`)?<!--(.+)#(\w+)--> \|/.exec(row)
+    const [, number = '', unit, path = '', name = ''] = match ?? assert.fail(row)
     const documented = Number(number.replaceAll(',', '')) * (unit === undefined ? 1 : (units[unit] ?? NaN))
     assert.equal(documented, valueIn(readFileSync(join(root, path), 'utf8'), name), row)
   }

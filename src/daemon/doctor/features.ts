@@ -82,7 +82,7 @@ export async function checkKernel(): Promise<Check> {
     const missing = (await probeKernel()).map((feature) => kernelFeatures[feature]?.label)
     if (missing.length === 0)
       return passed(name, 'netns machines can use VLANs, VRFs, bonds, tunnels, MPLS and netem')
-    return limited(name, `netns machines lack ${missing.join(', ')} (docs/guides/kernel.md)`)
+    return limited(name, `netns machines lack ${missing.join(', ')} (docs/guides/drivers.md)`)
   } catch (error: unknown) {
     return limited(name, `not tested: ${errorData(error).message}`)
   }
@@ -165,7 +165,7 @@ function multicast(family: 'IPv4' | 'IPv6', table: string, option: string): Chec
   if (existsSync(table)) return passed(name, 'the kernel can forward it for netns routers')
   const instead =
     family === 'IPv4' ? 'only uml routers can forward it' : 'no router on this host can forward it'
-  return limited(name, `the kernel is built without ${option}: ${instead} (docs/guides/multicast.md)`)
+  return limited(name, `the kernel is built without ${option}: ${instead} (docs/guides/routing.md)`)
 }
 
 async function movingMemory(): Promise<Check> {

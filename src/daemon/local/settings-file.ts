@@ -174,7 +174,7 @@ const fields = {
     }),
   moveMemory: z.boolean().exactOptional().meta({
     description:
-      'Whether programs of `netns` machines that move from this host continue on the new one, with the help of criu; default: false. Criu gets rights of the host for this (docs/design/threat-model.md)'
+      'Whether programs of `netns` machines that move from this host continue on the new one, with the help of criu; default: false. Criu gets rights of the host for this (docs/reference/threat-model.md)'
   }),
   adaptAfter: z
     .string()

@@ -1,7 +1,16 @@
 /** The examples that find lost writes of real programs, as an ordinary user. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { chmodSync, cpSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -58,6 +67,21 @@ test('the search finds a lost write of Redis, and shrinks it to a kill of the pr
   )
   assert.match(readFileSync(join(work, 'redis', shrunk.file), 'utf8'), /kill: \[ primary/)
   assert.equal((await run(shrunk.file, '--force')).failed[0].step, 'verify')
+})
+
+test('the tutorial of a database keeps its row, as it shows', async () => {
+  const page = read('docs/tutorials/compose-database.md')
+  const cwd = join(work, 'shop')
+  mkdirSync(cwd)
+  writeFileSync(join(cwd, 'compose.yaml'), /^```yaml compose.yaml\n(.*?)^```/ms.exec(page)![1]!)
+  writeFileSync(join(cwd, '.env'), 'IMAGE=postgres:test\n')
+  execFileSync('chown', ['-R', 'games:', cwd])
+  for (const [, command = '', shown = ''] of page.matchAll(/^\$ violin (.*)\n((?:[^$`].*\n)*)/gm)) {
+    const words = Array.from(command.matchAll(/'(.*)'|"(.*)"|\S+/g), ([word, a, b]) => a ?? b ?? word)
+    const ran = await attempt(words, { cwd, timeoutMs: 180_000 })
+    assert.equal(ran.status, 0, `${command}: ${ran.stderr}`)
+    assert.ok(ran.stdout.includes(shown), `${command}: ${ran.stdout}`)
+  }
 })
 
 test('the tutorial of the search shows the files of the example', () => {

@@ -89,7 +89,7 @@ async function play(page: Page, host: LabHost): Promise<void> {
   })
   assert.equal(status, 0, `${page.path}: ${stdout}${stderr}`)
   // The partition stops the first request, and the second one succeeds.
-  if (page.path === 'README.md') assert.match(stdout, /^no answer\nweb has no faults\nhello$/m)
+  if (page.path === 'docs/guides/faults.md') assert.match(stdout, /^no answer\nweb has no faults\nhello$/m)
 }
 
 describe('a page of the manual', { concurrency: true }, () => {

@@ -1,4 +1,4 @@
-/** Follows docs/guides/mininet.md. The working folder has the example, and its image under the name `more`. */
+/** Follows docs/guides/lab-tools.md. The working folder has the example, and its image under the name `more`. */
 import assert from 'node:assert/strict'
 import { mkdirSync, renameSync } from 'node:fs'
 import { test } from 'node:test'

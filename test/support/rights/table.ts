@@ -39,7 +39,7 @@ export type HostRole = (typeof hostRoles)[number]
 
 export const roles = [...hostRoles, 'student', 'device'] as const
 
-const text = readFileSync(new URL('../../../docs/design/threat-model.md', import.meta.url), 'utf8')
+const text = readFileSync(new URL('../../../docs/reference/threat-model.md', import.meta.url), 'utf8')
 
 /** The cells of the header, and of each role. */
 export const table: readonly (readonly string[])[] = (/^\| role \|[^]*?\n\n/m.exec(text)?.[0] ?? '')

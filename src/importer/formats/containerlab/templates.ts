@@ -23,7 +23,7 @@ export function readWithoutTemplates(text: string, file: string, notes: Notes): 
     throw new ViolinError(
       'topology-invalid',
       `${file}:${unquoted}: VIOLIN does not expand Go templates`,
-      `expand them with \`containerlab deploy -t ${file} --export-rendered ${plain}\` or with gomplate, and use that file (docs/guides/from-containerlab.md)`,
+      `expand them with \`containerlab deploy -t ${file} --export-rendered ${plain}\` or with gomplate, and use that file (docs/guides/import.md)`,
       { cause: error }
     )
   }

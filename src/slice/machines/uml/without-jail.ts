@@ -1,6 +1,6 @@
 /**
  * Runs one User-Mode Linux process on a host that cannot create jails, in place of jail.ts. A guest that takes over this
- * process has all rights of the slice's user (docs/design/threat-model.md).
+ * process has all rights of the slice's user (docs/reference/threat-model.md).
  */
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { setPriority } from 'node:os'
