@@ -15,6 +15,7 @@ import { build, type BuildOptions, type Plugin } from 'esbuild'
 import { nativeModules } from '#process/native-modules.ts'
 import { readShellFile } from '#process/shell-file.ts'
 import { writeDeclarations } from './declarations.ts'
+import { writeSite } from './site.ts'
 import { thirdPartyOf } from './third-party.ts'
 
 const root = resolve(import.meta.dirname, '..')
@@ -167,8 +168,8 @@ async function bundle(): Promise<void> {
     await rm(join(out, folder), { recursive: true, force: true })
   const cached = await bundleForCache()
   const { metafile } = await build({ ...options, entryPoints, outdir: out, metafile: true })
-  const page = await bundleDashboard()
-  const thirdParty = thirdPartyOf(root, [...Object.keys(metafile.inputs), ...cached, ...page])
+  const pages = await Promise.all([bundleDashboard(), writeSite(join(out, 'site'))])
+  const thirdParty = thirdPartyOf(root, [...Object.keys(metafile.inputs), ...cached, ...pages.flat()])
   await writeFile(join(out, 'third-party.json'), `${JSON.stringify(thirdParty, null, 2)}\n`)
   await cp(join(root, 'src/guest'), join(out, 'guest'), { recursive: true })
   for await (const library of glob('src/**/*.so', { cwd: root })) {

@@ -8,6 +8,7 @@ export async function moveManual(program: string, doc: string): Promise<void> {
   const pages = (await readdir(program)).filter((name) => name.endsWith('.md'))
   for (const name of ['docs', 'config', 'python', ...pages])
     await rename(join(program, name), join(doc, name))
-  // `violin demo` reads an example, and systems can omit /usr/share/doc.
+  // `violin demo` reads an example, `violin ui` serves the site, and systems can omit /usr/share/doc.
   await symlink(relative(doc, join(program, 'examples')), join(doc, 'examples'))
+  await symlink(relative(doc, join(program, 'dist/site')), join(doc, 'html'))
 }

@@ -11,8 +11,8 @@ import { isRuntimeFile } from '#process/native-modules.ts'
 import { defaultProgram, type SliceProgram } from './jail.ts'
 
 const modulesFolder = 'node_modules'
-/** Most files of a bundle are in these folders, which no program reads. */
-const unusedFolders = /\/dist\/(man|types)$/
+/** Most files of a bundle are in these folders, which no slice reads. */
+const unusedFolders = /\/dist\/(man|site|types)$/
 
 export interface Programs {
   readonly slice: SliceProgram

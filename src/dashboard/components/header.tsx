@@ -78,6 +78,7 @@ export function Header(props: HeaderProps): VNode {
       >
         Edit
       </Action>
+      <ManualLink />
       <ThemeButton />
       <button class="plain" onClick={() => view.setHelp(true)} aria-label="Keys">
         ?
@@ -131,6 +132,7 @@ export function PageHeader({
       <OutageNotice problem={problem} />
       <PageChoice />
       <p class="summary">{children}</p>
+      <ManualLink />
       <ThemeButton />
     </header>
   )
@@ -155,6 +157,14 @@ function ProblemCount(): VNode | null {
   if (problems.length === 0) return null
   const worst = problems.some(({ severity }) => severity === 'error') ? 'error' : 'warning'
   return <span class={`severity ${worst}`}>{problems.length}</span>
+}
+
+function ManualLink(): VNode {
+  return (
+    <a class="plain" href="manual/" target="_blank">
+      Manual
+    </a>
+  )
 }
 
 export function ThemeButton(): VNode {

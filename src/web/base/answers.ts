@@ -3,7 +3,6 @@ import { readFile } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
 import { extname } from 'node:path'
 import type { Duplex } from 'node:stream'
-import { fileURLToPath } from 'node:url'
 
 const pagePolicy = [
   "default-src 'none'",
@@ -34,7 +33,8 @@ const types: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript',
   '.css': 'text/css',
-  '.svg': 'image/svg+xml'
+  '.svg': 'image/svg+xml',
+  '.png': 'image/png'
 }
 
 /** The files that every page with consoles needs. */
@@ -46,22 +46,27 @@ export async function sendFile(
   files: readonly string[],
   name: string
 ): Promise<void> {
-  const type = files.includes(name) ? types[extname(name)] : undefined
-  if (type === undefined) return refuse(response, 404, 'no such page')
-  const policy = name.startsWith('terminal.') ? terminalPolicy : pagePolicy
-  response.setHeader('content-type', type).setHeader('content-security-policy', policy)
+  if (!files.includes(name)) return refuse(response, 404, 'no such page')
+  return send(response, `dashboard/${name}`, name.startsWith('terminal.') ? terminalPolicy : pagePolicy)
+}
+
+/** Sends a file of the manual's site. */
+export async function sendManual(response: ServerResponse, path: string): Promise<void> {
+  if (!path.split('/').every((name) => /^\w[\w.-]*$/.test(name))) return refuse(response, 404, 'no such page')
+  return send(response, `site/${path}`, pagePolicy)
+}
+
+/** `path` is relative to the folder of the bundles. */
+async function send(response: ServerResponse, path: string, policy: string): Promise<void> {
+  const bundles = new URL(import.meta.url.endsWith('.ts') ? '../../../dist/' : './', import.meta.url)
+  const content = await readFile(new URL(path, bundles)).catch(() => null)
+  if (content === null) return refuse(response, 404, 'no such page')
+  response.setHeader('content-type', types[extname(path)] ?? 'text/plain; charset=utf-8')
+  response.setHeader('content-security-policy', policy)
   response.setHeader('x-content-type-options', 'nosniff').setHeader('referrer-policy', 'no-referrer')
   // A later release serves other files under the same names.
   response.setHeader('cache-control', 'no-cache')
-  response.end(await readFile(fileURLToPath(new URL(name, folder()))))
-}
-
-/** Returns the folder of the bundled page. */
-function folder(): URL {
-  return new URL(
-    import.meta.url.endsWith('.ts') ? '../../../dist/dashboard/' : './dashboard/',
-    import.meta.url
-  )
+  response.end(content)
 }
 
 export function refuse(response: ServerResponse, status: number, message: string, remedy?: string): void {

@@ -1,5 +1,5 @@
 /**
- * Serves the dashboard on loopback: its files, a part of the daemon's API for pages with a key, and WebSockets for
+ * Serves the dashboard on loopback: its files, the manual, a part of the daemon's API for pages with a key, and WebSockets for
  * consoles, captures and logs.
  */
 import { once } from 'node:events'
@@ -22,7 +22,7 @@ import { encodeRows } from '#api/rows.ts'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { daemonRemedies } from '#client/base/systemd.ts'
 import { Access, isLocalHost, isOwnOrigin, keyOf } from '../base/access.ts'
-import { refuse, refuseUpgrade, sendFile, sharedFiles } from '../base/answers.ts'
+import { refuse, refuseUpgrade, sendFile, sendManual, sharedFiles } from '../base/answers.ts'
 import { fault, move, power } from './machines.ts'
 import { invite, revoke } from './members.ts'
 import type { EditedFile } from './edited-file.ts'
@@ -98,6 +98,8 @@ export async function serveDashboard(options: DashboardOptions): Promise<Dashboa
   const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const path = request.url ?? '/'
     if (!isLocalHost(request.headers)) return refuse(response, 403, 'open the page as localhost or 127.0.0.1')
+    if (request.method === 'GET' && path.startsWith('/manual/'))
+      return sendManual(response, path.slice('/manual/'.length) || 'index.html')
     if (request.method === 'GET')
       return sendFile(response, files, path === '/' ? 'index.html' : path.slice(1))
     if (request.method !== 'POST' || !isOwnOrigin(request.headers, 'http'))

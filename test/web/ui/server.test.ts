@@ -77,6 +77,18 @@ describe('the server of the dashboard', () => {
     assert.deepEqual(addresses, [dashboard.address])
   })
 
+  it('serves the manual without a key, and no file beside it', async () => {
+    const get = async (path: string): Promise<string> => {
+      const [response] = (await once(httpRequest(origin, { path }).end(), 'response')) as [IncomingMessage]
+      return `${response.resume().statusCode} ${response.headers['content-type']}`
+    }
+    assert.equal(await get('/manual/'), '200 text/html; charset=utf-8')
+    assert.equal(await get('/manual/docs/pictures/dashboard-map.png'), '200 image/png')
+    assert.equal(await get('/manual/examples/web.yaml'), '200 text/plain; charset=utf-8')
+    for (const path of ['../violin.js', '%2e%2e/violin.js', '..\\violin.js', '/violin.js', 'docs', 'no.html'])
+      assert.equal(await get(`/manual/${path}`), '404 application/json', path)
+  })
+
   it('refuses requests without a key, from other pages, for other names, and for other methods', async () => {
     const authorization = `Bearer ${await newKey()}`
     const status = async (path: string, headers: Record<string, string>): Promise<number> =>
