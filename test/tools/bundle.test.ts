@@ -12,6 +12,13 @@ test('the programs are ASCII, because one other character doubles the memory for
   }
 })
 
+test('the bundles that run from a code cache do not call `import`, which fails there', () => {
+  for (const name of ['commands.js', 'daemon-main.js']) {
+    const source = readFileSync(join(dirname(violinProgram()), name), 'utf8')
+    assert.equal(/[^.\w$]import\(.{0,40}/.exec(source)?.[0], undefined, name)
+  }
+})
+
 test('the programs contain their shell files, which are not beside the bundle', () => {
   const programs = globSync(join(dirname(violinProgram()), '*.js'))
   const reading = programs.filter((program) => readFileSync(program, 'utf8').includes('readShellFile'))

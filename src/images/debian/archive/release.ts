@@ -1,4 +1,5 @@
 /** Fetches and checks the release file of a suite, which has the hashes of its indexes. */
+import { createRequire } from 'node:module'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { type Mirror, retryRemedy } from './mirror.ts'
@@ -67,7 +68,7 @@ async function fetchFrom(
 export async function checkRelease(release: Release, suite: Suite, keyring: Buffer): Promise<string | null> {
   const { address, access } = release.mirror
   const place = `${suite.codename} at ${address}`
-  const { timeOfSignature } = await loadSignatures()
+  const { timeOfSignature } = loadSignatures()
   const signedAt = await timeOfSignature(suite.signers, release, keyring).catch(() => null)
   // The same keys sign other suites.
   if (signedAt === null || !release.text.split('\n').includes(`Codename: ${suite.codename}`))
@@ -88,7 +89,7 @@ export async function checkRelease(release: Release, suite: Suite, keyring: Buff
 }
 
 /** The bundle has this module in a file of its own, so that daemons do not load its large library. */
-function loadSignatures(): Promise<typeof Signatures> {
+function loadSignatures(): typeof Signatures {
   const name = import.meta.url.endsWith('.ts') ? 'signature.ts' : 'signature.js'
-  return import(new URL(name, import.meta.url).href) as Promise<typeof Signatures>
+  return createRequire(import.meta.url)(`./${name}`) as typeof Signatures
 }
