@@ -31,7 +31,8 @@ CMD ["python3"]
 
 FROM debian AS postgres
 ARG VERSION
-ENV PATH=$PATH:/usr/lib/postgresql/$VERSION/bin PGDATA=/var/lib/postgresql/data
+# The programs in /usr/bin are wrappers that need Perl.
+ENV PATH=/usr/lib/postgresql/$VERSION/bin:$PATH PGDATA=/var/lib/postgresql/data
 COPY --chown=998:998 empty /var/lib/postgresql/data
 VOLUME /var/lib/postgresql/data
 COPY --chmod=755 postgres-entrypoint.sh /usr/local/bin/docker-entrypoint.sh

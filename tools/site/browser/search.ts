@@ -31,12 +31,19 @@ async function loadIndex(): Promise<MiniSearch<Section>> {
   return search
 }
 
+/** Returns the whole words around the first occurrence of a term. */
+function excerptOf(text: string, term: string): string {
+  const at = text.toLowerCase().indexOf(term)
+  const start = text.lastIndexOf(' ', at - excerptLength.before) + 1
+  const end = text.indexOf(' ', at + excerptLength.after)
+  return (start > 0 ? '… ' : '') + (end < 0 ? text.slice(start) : `${text.slice(start, end)} …`)
+}
+
 function linkTo({ address, page, heading, text }: Section, terms: readonly string[]): HTMLElement {
-  const at = Math.max(0, text.toLowerCase().indexOf(terms[0] ?? ''))
   const link = Object.assign(document.createElement('a'), { href: top + address })
   const title = document.createElement('b')
   title.textContent = heading === page ? page : `${page} › ${heading}`
-  link.append(title, text.slice(Math.max(0, at - excerptLength.before), at + excerptLength.after))
+  link.append(title, excerptOf(text, terms[0] ?? ''))
   return link
 }
 
