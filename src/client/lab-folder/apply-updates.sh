@@ -6,8 +6,8 @@ prefix=$1 entry_format=$2 stamp_format=$3
 draft=$prefix$$
 rm -rf "$prefix"*
 trap 'rm -rf "$draft"' EXIT
-# The commands come last, so an incomplete archive lacks them.
-mkdir -m 700 "$draft" && tar -x -C "$draft" && [ -s "$draft/commands" ] || exit
+# The commands come last, so an incomplete archive lacks them. For users other than root, tar applies the umask.
+mkdir -m 700 "$draft" && (umask 0 && tar -x -C "$draft") && [ -s "$draft/commands" ] || exit
 
 # describe LIST FORMAT. Without the pipe, each `stat` of busybox would rewind the input of xargs.
 describe() {
